@@ -24,7 +24,7 @@ import { allows } from './command_rules.ts';
 import { DEFAULT_USER, rightsRules, type User } from './user.ts';
 
 /** No rule can forbid these commands. They only change the login or the form of replies. */
-const FREE = new Set(['auth', 'hello', 'quit', 'reset', 'errors']);
+const FREE = new Set(['auth', 'hello', 'quit', 'reset', 'errors', 'succession']);
 
 /**
  * The position of the destination among a request's keys. The request never reads its content, so it needs no right to read
@@ -99,6 +99,10 @@ export class Rights {
     if (command.verb === 'task' && /^s?subscribe$/.test(command.name))
       return this.checkChannels(command.args);
     return 'request' in command ? this.#checkRequest(command.request) : null;
+  }
+
+  mayRun(command: FoundCommand): boolean {
+    return this.#mayRun(command, undefined);
   }
 
   mayRead(key: OfKey): boolean {

@@ -164,3 +164,8 @@ function invalidCharacter(text: string): string | null {
   }
   return null;
 }
+
+/** Whether a server that listens there does so on all addresses. */
+export function isWildcard(host: string): boolean {
+  return /^[0.:]+$/.test(host);
+}

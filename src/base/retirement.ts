@@ -1,7 +1,7 @@
 /** A **retired** cluster serves no more data, because a standby has taken its place. These are its words to clients. */
 
 export interface Retirement {
-  /** The addresses at which clients reach the standby's nodes. */
+  /** The addresses at which clients reach the standby's nodes. Empty if the standby may not send them anywhere. */
   readonly successor: readonly string[];
   /** The random ids of those nodes' directories. Two standbys may have the same addresses. */
   readonly ids: readonly string[];
@@ -24,7 +24,7 @@ const MOVED = 'the cluster has moved to ';
 export const RETIRED_MESSAGE = new RegExp(`^${REFUSAL}`);
 
 export function retiredMessage({ successor }: Retirement): string {
-  return REFUSAL + successor.join();
+  return REFUSAL + (successor.join() || 'its standby');
 }
 
 /** A node ends the connection of a driver or a proxy with this, once the successor serves. */
@@ -35,4 +35,14 @@ export function movedMessage({ successor }: Retirement): string {
 /** The list of addresses in a `movedMessage`, after the address of the node that has sent it. Null for any other message. */
 export function successorIn(message: string): string | null {
   return new RegExp(`^\\S+: ${MOVED}(\\S+)$`).exec(message)?.[1] ?? null;
+}
+
+/** How a standby refuses a command. A follower finds the primary by it, since the standby may be where its primary was. */
+export function askPrimaryMessage(command: string, primary: readonly string[]): string {
+  return `a standby does not serve '${command}': ask the primary${primary.length === 0 ? '' : ` at ${primary.join()}`}`;
+}
+
+/** The addresses in an `askPrimaryMessage`. */
+export function primaryIn(message: string): string[] {
+  return /: ask the primary at (\S+)$/.exec(message)?.[1].split(',') ?? [];
 }

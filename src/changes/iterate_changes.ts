@@ -3,6 +3,7 @@
  * its last. A consumer may leave in the middle of a moment, where no checkpoint is possible, so the directory then gets the ids
  * of the handled events, and the next call skips those.
  */
+import type { Switch } from '../backup/changes/change_stream.ts';
 import type { ChangeEvent } from '../backup/changes/event.ts';
 import type { FollowerEvent } from '../backup/follower/follower.ts';
 import { parseAddresses } from '../base/address.ts';
@@ -13,7 +14,7 @@ import type { ChangesOptions } from './changes_options.ts';
 import { Handled, type LastIds } from './handled.ts';
 import { type OpenSource, openCluster, openHistory } from './open_source.ts';
 import { StreamDirectory } from './stream_directory.ts';
-import { StreamRun } from './stream_run.ts';
+import { describeSwitch, StreamRun } from './stream_run.ts';
 import type { Target } from './target.ts';
 import { TroubleNotes } from './trouble_notes.ts';
 
@@ -99,8 +100,11 @@ async function run(options: ChangesOptions, target: Handover, signal: AbortSigna
     target.handled = new Handled((directory.state as LastIds | null) ?? {});
     const { source, close } = await openSource(options, directory.name);
     const onEvent = reporter(options);
+    const onSwitch = (done: Switch): void => {
+      if (done.keys > 0) process.emitWarning(describeSwitch(done));
+    };
     try {
-      await new StreamRun({ source, directory, target, filter, start, signal, onEvent }).run();
+      await new StreamRun({ source, directory, target, filter, start, signal, onEvent, onSwitch }).run();
     } finally {
       close();
       if (data !== null) await directory.save(target.handled.ids);

@@ -40,8 +40,7 @@ export function openCluster(
     clock: new NodeClock(),
     secrets: nodeSecrets,
   };
-  // A stream cannot take a new base without missing changes.
-  const source = new ClusterSource({ ...options, followsSuccessor: settings.reportAs?.use === 'standby' });
+  const source = new ClusterSource(options);
   const openedAtMs = performance.now();
   return {
     source,

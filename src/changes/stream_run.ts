@@ -1,9 +1,10 @@
 /** Runs a change stream into a target, on this machine's disk and clock, until it is stopped or fails. */
-import { ChangeStream } from '../backup/changes/change_stream.ts';
+import { ChangeStream, type StreamStep, type Switch } from '../backup/changes/change_stream.ts';
 import type { ChangeFilter, Sink } from '../backup/changes/event.ts';
 import type { FollowerEvent } from '../backup/follower/follower.ts';
 import type { Source } from '../backup/follower/source.ts';
-import { EnvelopeError, toError } from '../base/errors.ts';
+import { counted } from '../base/counted.ts';
+import { toError } from '../base/errors.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { runToEnd } from '../io/node/run_to_end.ts';
@@ -34,8 +35,15 @@ export interface RunOptions {
    * that no later run follows the source.
    */
   readonly endForGood?: () => Promise<void>;
+  readonly onSwitch: (done: Switch) => void;
   /** Called after each step. */
-  readonly onStep?: (step: 'moment' | 'snapshot' | 'none', stream: ChangeStream) => void;
+  readonly onStep?: (step: StreamStep, stream: ChangeStream) => void;
+}
+
+export function describeSwitch({ history, keys, isFromOrigin }: Switch): string {
+  const repaired = `${counted(keys, 'key')} differed there, and got ${keys === 1 ? 'an event' : 'events'} with the cause 'switch'`;
+  const merged = isFromOrigin ? '' : '. Its first writes are no longer in its log, so they are among these';
+  return `the stream goes on with the promoted standby, of history ${history}${keys === 0 ? '' : `: ${repaired}${merged}`}`;
 }
 
 export class StreamRun {
@@ -43,7 +51,7 @@ export class StreamRun {
   stream: ChangeStream | null = null;
   readonly #options: RunOptions;
   #isStopped = false;
-  /** Before the first base is complete, no event has been written, and a stop need not wait for the step. */
+  /** While a base is taken, no event is written, and a stop need not wait for the step. */
   #isStoppedEarly = false;
 
   constructor(options: RunOptions) {
@@ -61,6 +69,7 @@ export class StreamRun {
       signal,
       onEvent,
       onStep,
+      onSwitch,
       runBuilder,
       isDone,
       endForGood,
@@ -78,7 +87,16 @@ export class StreamRun {
     signal.addEventListener('abort', onAbort);
     try {
       const stream = await run(
-        ChangeStream.open({ ...seams, directory: directory.path, source, sink, filter, start, onEvent }),
+        ChangeStream.open({
+          ...seams,
+          directory: directory.path,
+          source,
+          sink,
+          filter,
+          start,
+          onEvent,
+          onSwitch,
+        }),
       );
       this.stream = stream;
       while (!this.#isStopped && !isDone?.(stream)) {
@@ -86,13 +104,6 @@ export class StreamRun {
         const step = await run(stream.next(WAIT_MS));
         if (step !== 'none') await run(awaiting(async () => target.flush?.(), signal));
         onStep?.(step, stream);
-        const successor = stream.isInSnapshot || isDone !== undefined ? null : successorOf(stream);
-        if (successor === null) continue;
-        await run(stream.checkpoint());
-        throw new EnvelopeError(
-          'RETIRED',
-          `the cluster has retired in favour of ${successor}, and the stream has all its changes: begin a new stream there, in an empty directory`,
-        );
       }
       await run(stream.checkpoint());
       if (this.#isStopped || endForGood === undefined) return;
@@ -110,16 +121,9 @@ export class StreamRun {
   /** Ends the run after its current step, with a checkpoint, so that the next run repeats nothing. */
   stop(): void {
     this.#isStopped = true;
-    this.#isStoppedEarly ||= !this.stream?.follower.moment;
+    this.#isStoppedEarly ||= this.stream?.isTakingBase ?? true;
     if (this.#isStoppedEarly) this.#options.source.interrupt();
   }
-}
-
-/** Null while the cluster may still change a key. A stream from a retired one would look idle, while the writes go elsewhere. */
-function successorOf({ follower }: ChangeStream): string | null {
-  const machines = [...(follower.replay?.groups.values() ?? [])].map(({ machine }) => machine);
-  const isOver = machines.every(({ state, shard }) => state.retirement !== undefined && !shard?.intents.size);
-  return (isOver && machines[0]?.state.retirement?.successor.join()) || null;
 }
 
 /** Waits for the call, but no longer than until the signal. */

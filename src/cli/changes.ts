@@ -7,7 +7,7 @@ import { type OpenSource, openNoSource } from '../changes/open_source.ts';
 import { ReaderGone } from '../changes/output_target.ts';
 import { RedisTarget } from '../changes/redis/redis_target.ts';
 import { StreamDirectory } from '../changes/stream_directory.ts';
-import { StreamRun } from '../changes/stream_run.ts';
+import { describeSwitch, StreamRun } from '../changes/stream_run.ts';
 import type { Target } from '../changes/target.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
@@ -132,6 +132,7 @@ class ChangesCommand {
       signal: this.#ending.signal,
       runBuilder: new ThreadRunBuilder('auto'),
       onEvent: report.onEvent,
+      onSwitch: (done) => report.say(describeSwitch(done)),
       onStep: (step, stream) => report.onStep(step, stream),
       ...(this.#endsByItself && { isDone: (stream) => goal.isReached(stream) }),
       ...(finished && { endForGood: () => finished.beginEnding() }),

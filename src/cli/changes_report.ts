@@ -1,5 +1,5 @@
 /** What `envelopedb changes` tells its operator on standard error, and its supervisor at the admin port. */
-import type { ChangeStream } from '../backup/changes/change_stream.ts';
+import type { ChangeStream, StreamStep } from '../backup/changes/change_stream.ts';
 import type { FollowerEvent } from '../backup/follower/follower.ts';
 import { counted } from '../base/counted.ts';
 import { TroubleNotes } from '../changes/trouble_notes.ts';
@@ -21,7 +21,7 @@ export class ChangesReport {
   readonly target = new TroubleNotes('writing the events', (line) => this.say(line));
   /** Progress would be drawn into the middle of the events. */
   readonly #sharesTerminal: boolean;
-  #phase: 'starting' | 'snapshot' | 'following' = 'starting';
+  #phase: 'starting' | 'snapshot' | 'switch' | 'following' = 'starting';
   #snapshotSinceMs = 0;
 
   constructor(to: string) {
@@ -54,21 +54,24 @@ export class ChangesReport {
       );
   };
 
-  onStep(step: 'moment' | 'snapshot' | 'none', { follower, events }: ChangeStream): void {
+  onStep(step: StreamStep, { follower, events }: ChangeStream): void {
     const moment = (): string =>
       `${localTime(follower.moment?.timeMs ?? 0)} of history ${follower.moment?.history}`;
-    const phase = step === 'snapshot' ? step : 'following';
+    const phase = step === 'snapshot' || step === 'switch' ? step : 'following';
     if (phase !== this.#phase) {
       this.#phase = phase;
       this.#snapshotSinceMs = performance.now();
-      this.say(
-        phase === 'snapshot' ? `writing the snapshot as of ${moment()}` : `following, now at ${moment()}`,
-      );
+      if (phase === 'switch')
+        this.say('a standby was promoted: comparing its first state with the last one here');
+      else
+        this.say(
+          phase === 'snapshot' ? `writing the snapshot as of ${moment()}` : `following, now at ${moment()}`,
+        );
     }
     if (phase === 'following') {
       if (follower.status().progress === null) this.progress.end();
     } else if (!this.#sharesTerminal && performance.now() > this.#snapshotSinceMs + SNAPSHOT_QUIET_MS)
-      this.progress.note(`snapshot: ${counted(events, 'event')}`);
+      this.progress.note(`${phase}: ${counted(events, 'event')}`);
   }
 
   #troubleOver(limitMs: number): string | null {

@@ -57,7 +57,13 @@ import { loginOf } from './node_login.ts';
 import { checkHandshake, describeExposure, networkOf } from './node_security.ts';
 import { accessOf, securityOf } from './security_flags.ts';
 import { diskOptionsOf, tuningOf } from './settings.ts';
-import { assertNoStandby, clearStandby, overrideStandby, standbySettingsOf } from './standby_settings.ts';
+import {
+  assertNoStandby,
+  clearStandby,
+  overrideStandby,
+  standbyNetworkOf,
+  standbySettingsOf,
+} from './standby_settings.ts';
 import { receiveSignals, setStopper } from './stop_request.ts';
 import { stopperOf } from './stopping.ts';
 import { serveUserChanges } from './user.ts';
@@ -339,6 +345,7 @@ function nodeOptionsOf(host: Host, defect: string | null): Omit<NodeOptions, 'id
     clock: new NodeClock(),
     network,
     ...(security && { security }),
+    ...(host.flags?.['standby-tls-ca'] && { primaryNetwork: standbyNetworkOf(host.flags) }),
     login: host.login,
     version: version(),
     processUsage,

@@ -34,18 +34,22 @@ export async function runPromote(values: Values): Promise<void> {
     process.stdout.write('the standby follows again\n');
     return;
   }
-  const { plan, unannounced } = await runToEnd(promote(options));
+  const { plan, unannounced, wasLockedOut } = await runToEnd(promote(options));
   const who =
     plan.members.length === 0 ? 'the server' : `the cluster of ${plan.members.map(describeStored).join()}`;
   const loss =
     plan.retired === null
-      ? 'Later writes of the old primary are not in it: keep that one stopped, and list them with envelopedb unfollowed'
+      ? `Later writes of the old primary are not in it: list them with envelopedb unfollowed. ${plan.primary?.length ? 'If that one returns, it retires as soon as either side reaches the other' : 'Keep that one stopped, since it does not know this standby'}`
       : options.isPrimaryLost
         ? 'The old primary has retired, and it has all writes of that one. It lacks any that an earlier successor took'
         : 'The old primary has retired, and no write is lost';
   process.stdout.write(
     `${who} takes writes\nIts last moment from the old primary is ${localTime(plan.timeMs)}, of history ${plan.history}\n${loss}\n`,
   );
+  if (wasLockedOut)
+    process.stderr.write(
+      "envelopedb: the old primary had refused this standby's login, so a change of passwords may be lost: check ACL LIST, and repeat that change\n",
+    );
   if (unannounced === null) return;
   process.stderr.write(
     `envelopedb: the old primary cannot send its proxies here, since ${unannounced}. Repeat the command, or give them these nodes\n`,

@@ -1,12 +1,15 @@
 /** Declares and checks the options of `--standby-of`, and keeps a standby's directory from being used without it. */
 
 import { rmSync } from 'node:fs';
+import type { ConnectionOptions } from 'node:tls';
 import type { StandbySettings } from '../backup/standby/standby_files.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { PROMOTED_FILE, STAGE_FILE, STANDBY_DIRECTORY } from '../directory/paths.ts';
 import type { Disk } from '../io/disk.ts';
+import type { Network } from '../io/network.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
+import { NodeNetwork } from '../io/node/network.ts';
 import { runToEnd } from '../io/node/run_to_end.ts';
 import { UsageError, type Values } from './args.ts';
 import { bytes, type OptionSpec, textOption } from './options.ts';
@@ -52,6 +55,20 @@ export function standbyAccessOf(flags: Values): AccessOptions {
     if (error instanceof Error) error.message = error.message.replace(/(^| )--/g, '$1--standby-');
     throw error;
   }
+}
+
+/** Dials with the standby's certificates. It reads them for each connection, and so needs none at a promoted node's start. */
+export function standbyNetworkOf(flags: Values): Pick<Network, 'connect'> {
+  const dialTls = (): ConnectionOptions => {
+    try {
+      return standbyAccessOf({ ...flags, 'standby-user': 'default', 'standby-password-file': '' })
+        .tls as ConnectionOptions;
+    } catch {
+      // The handshake then fails, and is tried again.
+      return {};
+    }
+  };
+  return new NodeNetwork({ dialTls });
 }
 
 /** The node would otherwise serve as an empty primary. @throws EnvelopeError `USAGE` */

@@ -66,7 +66,7 @@ export function retiredResult(retirement: Retirement): Result {
 }
 
 /** Whether a retired group must refuse the entry. @throws CorruptionError, DiskError */
-export function changesData(cells: Cells, write: Write): boolean {
+export function changesData(cells: Pick<Cells, 'get'>, write: Write): boolean {
   switch (write.type) {
     case 'tick':
     case 'retire':
@@ -121,7 +121,7 @@ export function showsData(request: Request): boolean {
 
 /** Whether the write is a repeat, which gets a stored answer and is not executed. */
 function hasAnswer(
-  cells: Cells,
+  cells: Pick<Cells, 'get'>,
   { session, number, lane }: { readonly session: number; readonly number: number; readonly lane?: number },
 ): boolean {
   if (lane === undefined) return cells.get(answerKey(session, number)) !== null;

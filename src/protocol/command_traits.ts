@@ -38,7 +38,7 @@ const OTHER_FLAGS = byName({
     'role monitor acl| client| config| latency| unsubscribe punsubscribe sunsubscribe',
   'noscript loading stale denyoom': 'subscribe psubscribe ssubscribe',
   'noscript loading stale allow_busy': 'multi discard watch unwatch',
-  'noscript loading stale allow_busy no_auth': 'hello auth reset quit',
+  'noscript loading stale allow_busy no_auth': 'hello auth reset quit succession',
   'noscript loading stale skip_slowlog': 'exec',
   'noscript stale skip_monitor no_mandatory_keys': 'eval evalsha fcall',
   'noscript stale skip_monitor no_mandatory_keys readonly': 'eval_ro evalsha_ro fcall_ro',

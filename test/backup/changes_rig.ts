@@ -66,8 +66,11 @@ export class ChangesRig extends FollowerRig {
 
   /** Follows up to now, and returns the events since the last call. */
   take(): ChangeEvent[] {
-    const nowMs = this.#rig.machine(1).clock.wallMs();
-    while (this.step() === 'snapshot' || (this.stream.follower.moment?.timeMs ?? 0) < nowMs);
+    const nowMs = this.clock.wallMs();
+    while (
+      ['snapshot', 'switch'].includes(this.step()) ||
+      (this.stream.follower.moment?.timeMs ?? 0) < nowMs
+    );
     const events = this.events.slice(this.#taken);
     this.#taken = this.events.length;
     return events;
@@ -80,12 +83,12 @@ export class ByteClient {
   readonly #reader = new RespReader();
   readonly #connection;
 
-  constructor(rig: ShardRig) {
+  constructor(rig: ShardRig, host = 'node1') {
     const network = rig.network.attach(new SimProcess('bytes', rig.scheduler), 'bytes');
     const onData = (bytes: Uint8Array): void => this.#reader.push(bytes);
     this.#rig = rig;
     this.#connection = network.connect(
-      { host: 'node1', port: 9000 },
+      { host, port: 9000 },
       { onOpen() {}, onData, onEnd() {}, onClose() {} },
     );
   }

@@ -89,7 +89,10 @@ export class StandbyRig {
     };
     const from = addressOf(this.source);
     const { login } = this;
-    const access = { followsSuccessor: true, ...(login && { login: () => this.login ?? login }) };
+    const access = {
+      reportAs: { use: 'standby', name: host, life: 'permanent' } as const,
+      ...(login && { login: () => this.login ?? login }),
+    };
     machine.failure = null;
     disk.makeDirectory(DIRECTORY);
     runStandbyNode({

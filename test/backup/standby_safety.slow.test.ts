@@ -1,5 +1,7 @@
 /** Neither a standby nor a retired primary shows what its clients must no longer see. */
 import { describe, expect, it } from 'vitest';
+import { storedStandbys } from '../../src/server/features/backup/follower_status.ts';
+import type { ShardRig } from '../shards/rig.ts';
 import { A, B, LOST, primary } from './standby_load.ts';
 import { StandbyRig } from './standby_rig.ts';
 
@@ -109,6 +111,18 @@ describe('a retired primary', () => {
     expect(plain.ask('SENTINEL GET-MASTER-ADDR-BY-NAME mymaster')).toEqual(['standby1', '9000']);
     for (const { node } of rig.machines)
       expect(node?.readiness()).toEqual({ isReady: false, text: 'retired' });
+  });
+
+  it('gives no base to its old users while the successor runs', () => {
+    const rig = primary();
+    const standby = new StandbyRig(rig, 'server').startAll().catchUp();
+    standby.promote();
+    const keep = (): string => rig.client().raw.ask('BACKUP KEEP - 1\r\n');
+    rig.run(30_000);
+    expect(keep()).toMatch(/this cluster has retired/);
+    standby.crash(standby.machines[0]);
+    rig.run(11_000);
+    expect(keep()).toContain('tables');
   });
 
   it('shows nothing through a node that has not heard of it', () => {
@@ -250,5 +264,86 @@ describe('a standby', () => {
     expect(standby_progress).toMatch(/ 2\d s behind$/);
     rig.run(20_000);
     expect(standby.client().ask('STRLEN long')).toBe(1_000_000);
+  });
+});
+
+describe('a lost primary that returns', () => {
+  function lost(nodes: number, rules?: string) {
+    const rig = primary(nodes);
+    const firewall = { refuses: (_from: string, _to: string): boolean => false };
+    const attach = rig.network.attach.bind(rig.network);
+    rig.network.attach = (process, host) => {
+      const network = attach(process, host);
+      const connect = network.connect.bind(network);
+      network.connect = (to, handler) =>
+        connect(firewall.refuses(host, to.host) ? { ...to, port: 1 } : to, handler);
+      return network;
+    };
+    const standby = new StandbyRig(rig, 'server');
+    if (rules !== undefined) {
+      expect(rig.client().ask(`ACL SETUSER copier on >secret %R~* ${rules}`)).toBe('OK');
+      standby.login = ['copier', 'secret'];
+    }
+    standby.startAll().catchUp();
+    rig.run(2500);
+    return { rig, standby, firewall, ids: rig.machines.map(({ id }) => id) };
+  }
+
+  /** Starts the nodes, and sends each a write as soon as it listens. */
+  function writeAtStart(rig: ShardRig, ids: number[]): unknown[] {
+    for (const id of ids) rig.boot(id);
+    while (ids.some((id) => !rig.machine(id).node)) rig.run(1);
+    const clients = ids.map((id) => rig.client(id));
+    for (const client of clients) client.send(`INCR ${A}`);
+    return clients.map((client) => client.next());
+  }
+
+  it.each([
+    ['the primary', 3],
+    ['the successor', 3],
+    ['the successor', 1],
+  ])('takes no write if only %s can dial, with %i nodes', (dialler, nodes) => {
+    const { rig, standby, firewall, ids } = lost(nodes, '+backup +standby');
+    for (const id of ids) rig.crash(id);
+    standby.promote(LOST);
+    rig.run(70_000);
+    firewall.refuses = (from, to) => (dialler === 'the successor' ? to : from) === 'standby1';
+    for (const reply of writeAtStart(rig, ids)) expect(reply).toMatch(/retired in favour of standby1:9000/);
+    rig.run(3000);
+    // The retirement is in its log by now.
+    standby.crash(standby.machines[0]);
+    for (const id of ids) rig.crash(id);
+    for (const reply of writeAtStart(rig, ids)) expect(reply).toMatch(/retired in favour of standby1:9000/);
+  });
+
+  it('stops when a partition ends', () => {
+    const { rig, standby } = lost(1);
+    for (const host of ['standby1', 'tool']) rig.network.block(host, 'node1');
+    rig.network.block('node1', 'standby1');
+    rig.run(3000);
+    standby.promote(LOST);
+    rig.network.healAll();
+    rig.run(3000);
+    expect(rig.client().ask(`INCR ${A}`)).toMatch(/^-READONLY .* standby1:9000$/);
+  });
+
+  it('is only stopped by a standby whose user may not promote, until BACKUP FORGET', () => {
+    const { rig, standby } = lost(1, '+backup');
+    expect(rig.shardsOf(1).standbys).toEqual([]);
+    rig.crash(1);
+    standby.promote(LOST);
+    expect(writeAtStart(rig, [1])[0]).toMatch(/retired in favour of its standby/);
+    expect(rig.client().ask('BACKUP FORGET standby1')).toBe('OK');
+    rig.run(3000);
+    expect(rig.client().ask(`INCR ${A}`)).toBe(1);
+  });
+
+  it('waits only seconds for a standby that is down, and believes no stranger', () => {
+    const { rig, standby } = lost(1);
+    standby.crash(standby.machines[0]);
+    rig.crash(1);
+    expect(writeAtStart(rig, [1])).toEqual([1]);
+    const [{ digest }] = storedStandbys(rig.shardsOf(1)) ?? [];
+    expect(rig.client().pipeline(`SUCCESSION TELL ${digest}`, `INCR ${A}`)).toEqual(['UNKNOWN', 2]);
   });
 });

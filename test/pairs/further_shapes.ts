@@ -17,6 +17,8 @@ const LINES = `
   ACL GETUSER app
   COMMAND GETKEYS MGET $key
   BACKUP FOLLOWS standby name temporary 1
+  SUCCESSION ASK digest
+  SUCCESSION TELL id
   BACKUP KEEP - 1; BACKUP HOLD
   BACKUP MARK 1; BACKUP CONFIRM
   SHARD SET DEAD-MS 600000
@@ -64,4 +66,6 @@ export const NEVER_ACCEPTED: Readonly<Record<string, string>> = {
   'BACKUP READ': "a table's number",
   'BACKUP HASH': "a table's number",
   'BACKUP LOG': "the history's name",
+  'BACKUP ORIGIN': "the history's name",
+  'BACKUP STANDBY': 'a digest',
 };

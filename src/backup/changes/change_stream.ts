@@ -4,6 +4,9 @@
  * Its position is the follower's checkpoint, which it takes only after the sink has confirmed all events up to there. So after a
  * crash it misses nothing, and repeats the events since the checkpoint with the same ids. The directory has the follower in `copy`,
  * and the file `STREAM` with the filter and how far the snapshot has come.
+ *
+ * After a promotion it takes a base from the successor. The tables of its last checkpoint stay in `before` until the sink has the
+ * differences (`repair.ts`).
  */
 
 import { assert } from '../../base/assert.ts';
@@ -17,10 +20,16 @@ import { nameOf } from '../../kv/records/key_name.ts';
 import { EntryKind } from '../../log/entry.ts';
 import { printable } from '../../protocol/arguments.ts';
 import { packEntries } from '../../wire/backup/history_transfer.ts';
+import { type Checkpoint, linkTables, readCheckpoint } from '../follower/checkpoint.ts';
+import { copyDirectory, openOnLinks, removeInSteps } from '../follower/copy.ts';
 import { Follower, type FollowerOptions } from '../follower/follower.ts';
+import type { Reached } from '../follower/moment_log.ts';
+import type { Gap } from '../follower/source.ts';
+import { Replay } from '../restore/replay.ts';
 import { decidedFinishes } from './decided_finishes.ts';
 import { Deriver } from './deriver.ts';
 import type { ChangeFilter, Sink } from './event.ts';
+import { REPAIR_START, Repair, type RepairCursor } from './repair.ts';
 import { SNAPSHOT_START, Snapshot, type SnapshotCursor } from './snapshot.ts';
 
 const VERSION = 1;
@@ -32,6 +41,24 @@ export interface ChangeStreamOptions extends Omit<FollowerOptions, 'watcher'> {
   readonly filter: ChangeFilter;
   /** Whether the keys of the first moment are events too. It counts only in a new directory. */
   readonly start: 'snapshot' | 'changes';
+  readonly onSwitch?: (done: Switch) => void;
+}
+
+/** The stream has gone on with a successor. */
+export interface Switch {
+  readonly history: string;
+  /** How many keys it has repaired in this run. */
+  readonly keys: number;
+  /** False if the successor's first writes were gone from its log, and so are among those repairs. */
+  readonly isFromOrigin: boolean;
+}
+
+export type StreamStep = 'moment' | 'snapshot' | 'switch' | 'none';
+
+interface Switching {
+  /** The checkpoint whose tables are in `before`. */
+  readonly before: Pick<Checkpoint, 'copy' | 'groups'>;
+  readonly cursor: RepairCursor;
 }
 
 interface StreamFile {
@@ -40,6 +67,7 @@ interface StreamFile {
   readonly snapshot: SnapshotCursor | null;
   /** Events may have been written, so another base would skip changes. */
   readonly hasBase?: true;
+  readonly switching?: Switching;
 }
 
 export class ChangeStream {
@@ -50,6 +78,10 @@ export class ChangeStream {
   #cursor: SnapshotCursor | null;
   #hasBase: boolean;
   #snapshot: Snapshot | null = null;
+  /** As in the file. */
+  #switching: Switching | null;
+  #before: Replay | null = null;
+  #repair: Repair | null = null;
   /** A step has begun and not ended, so the sink may lack events that the follower has passed. */
   #isInterrupted = false;
   #checkpointed: { readonly events: number; readonly atMs: number };
@@ -61,7 +93,7 @@ export class ChangeStream {
     const isNew = !disk.exists(path);
     if (isNew && disk.exists(copyIn(directory)))
       throw new EnvelopeError('FORMAT', `${path} is missing: begin with a snapshot in an empty directory`);
-    const file = isNew
+    const file: StreamFile = isNew
       ? { filter, snapshot: start === 'snapshot' ? SNAPSHOT_START : null }
       : readCheckedFile<StreamFile>(disk, path, VERSION);
     if (identityOf(file.filter) !== identityOf(filter))
@@ -74,6 +106,7 @@ export class ChangeStream {
     yield* replaceCheckedFile(disk, path, VERSION, file);
     disk.makeDirectory(copyIn(directory));
     for (const parent of [directory, parentOf(directory)]) yield (done) => disk.syncDirectory(parent, done);
+    if (file.switching === undefined) yield* removeInSteps(disk, beforeIn(directory));
     const watcher = new Deriver({ history: null, filter, write: (events) => sink.write(events) });
     const follower = yield* Follower.open({ ...options, directory: copyIn(directory), watcher });
     if (file.hasBase && follower.moment === null) {
@@ -92,6 +125,7 @@ export class ChangeStream {
     this.#deriver = deriver;
     this.#cursor = file.snapshot;
     this.#hasBase = file.hasBase === true;
+    this.#switching = file.switching ?? null;
     this.#checkpointed = { events: 0, atMs: options.clock.monotonicMs() };
   }
 
@@ -100,9 +134,13 @@ export class ChangeStream {
     return this.#deriver.written;
   }
 
-  /** Whether events of the snapshot are still to come. */
+  /** Whether events of the snapshot, or of the repair after a switch, are still to come. */
   get isInSnapshot(): boolean {
-    return this.#cursor !== null;
+    return this.#cursor !== null || this.#switching !== null;
+  }
+
+  get isTakingBase(): boolean {
+    return this.follower.moment === null || (this.#switching !== null && this.#repair === null);
   }
 
   /**
@@ -110,14 +148,15 @@ export class ChangeStream {
    * @returns `none` if no moment has come in time.
    * @throws EnvelopeError `GAP`, and what the sink and the follower throw. No step may follow.
    */
-  *next(waitMs = Number.POSITIVE_INFINITY): Steps<'moment' | 'snapshot' | 'none'> {
+  *next(waitMs = Number.POSITIVE_INFINITY): Steps<StreamStep> {
     assert(!this.#isInterrupted, 'a change stream that has failed is opened anew');
     this.#isInterrupted = true;
     const step = yield* this.#step(waitMs);
     this.#isInterrupted = false;
     if (typeof step === 'object') {
-      sometimes('the change stream meets a gap');
       yield* this.checkpoint();
+      if (step.isSwitch) return yield* this.#beginSwitch();
+      sometimes('the change stream meets a gap');
       throw new EnvelopeError(
         'GAP',
         `the change stream cannot go on without missing changes: ${step.gap}. Follow a continuous backup that has them, with the same directory. Otherwise empty the target, and begin with a snapshot in an empty directory`,
@@ -139,6 +178,11 @@ export class ChangeStream {
     yield* this.#options.sink.confirm();
     if (this.#isInterrupted || this.follower.moment === null) return;
     if (this.#snapshot !== null) yield* this.#saveCursor(this.#snapshot.cursor);
+    else if (this.#switching !== null)
+      yield* this.#saveSwitching({
+        ...this.#switching,
+        cursor: this.#repair?.cursor ?? this.#switching.cursor,
+      });
     else if (this.#cursor === null) yield* checkpoint;
     this.#checkpointed = { events: this.events, atMs: this.#options.clock.monotonicMs() };
   }
@@ -165,10 +209,11 @@ export class ChangeStream {
   /** @param done Called once all files are closed. */
   close(done?: () => void): void {
     this.#snapshot?.close();
+    this.#closeRepair();
     this.follower.close(done);
   }
 
-  *#step(waitMs: number): Steps<'moment' | 'snapshot' | 'none' | { readonly gap: string }> {
+  *#step(waitMs: number): Steps<StreamStep | Gap> {
     const { follower } = this;
     const { moment, replay } = follower;
     if (moment === null || replay === null) {
@@ -176,6 +221,7 @@ export class ChangeStream {
       return this.#cursor === null ? 'moment' : 'snapshot';
     }
     if (!this.#hasBase) yield* this.#saveCursor(this.#cursor);
+    if (this.#switching !== null) return yield* this.#switch(this.#switching, replay, moment);
     if (this.#cursor === null) {
       this.#deriver.history = moment.history;
       const outcome = yield* follower.next(waitMs);
@@ -189,6 +235,61 @@ export class ChangeStream {
       this.#snapshot = null;
     }
     return 'snapshot';
+  }
+
+  /** Call it after a checkpoint, which is then the state that the sink has. */
+  *#beginSwitch(): Steps<'switch'> {
+    const { disk, directory } = this.#options;
+    const checkpoint = readCheckpoint(disk, copyIn(directory));
+    assert(checkpoint !== null, 'a stream switches at a checkpoint');
+    const { copy, groups } = checkpoint;
+    const places = {
+      from: `${copyDirectory(copyIn(directory), copy)}/kept`,
+      to: `${beforeIn(directory)}/kept`,
+    };
+    const changed = new Set<string>();
+    yield* removeInSteps(disk, beforeIn(directory));
+    yield* linkTables(disk, places, groups, (path) => changed.add(path));
+    for (const path of changed) yield (done) => disk.syncDirectory(path, done);
+    yield* this.#saveSwitching({ before: { copy, groups }, cursor: REPAIR_START });
+    return 'switch';
+  }
+
+  *#switch({ before, cursor }: Switching, replay: Replay, moment: Reached): Steps<'switch'> {
+    const { disk, clock, compressions, directory, sink, onSwitch } = this.#options;
+    if (this.#repair === null) {
+      this.#deriver.history = null;
+      if (readCheckpoint(disk, copyIn(directory))?.copy === before.copy) {
+        yield* this.follower.takeBase();
+        return 'switch';
+      }
+      const { groups } = before;
+      const live = `${beforeIn(directory)}/live`;
+      this.#before = new Replay({ disk, clock, compressions, directory: live, groups: groups.length });
+      yield* openOnLinks(disk, this.#before, `${beforeIn(directory)}/kept`, groups);
+      this.#repair = new Repair(this.#before, replay, moment, this.#deriver, cursor);
+    }
+    if (!(yield* this.#repair.step())) return 'switch';
+    const { keys } = this.#repair;
+    yield* sink.confirm();
+    yield* this.#saveSwitching(null);
+    this.#closeRepair();
+    yield* removeInSteps(disk, beforeIn(directory));
+    onSwitch?.({ history: moment.history, keys, isFromOrigin: moment.isOrigin === true });
+    return 'switch';
+  }
+
+  #closeRepair(): void {
+    this.#repair?.close();
+    this.#before?.close();
+    this.#repair = this.#before = null;
+  }
+
+  *#saveSwitching(switching: Switching | null): Steps<void> {
+    const { disk, directory, filter } = this.#options;
+    const file: StreamFile = { filter, snapshot: null, hasBase: true, ...(switching && { switching }) };
+    yield* replaceCheckedFile(disk, fileIn(directory), VERSION, file);
+    this.#switching = switching;
   }
 
   *#saveCursor(snapshot: SnapshotCursor | null): Steps<void> {
@@ -206,6 +307,10 @@ function fileIn(directory: string): string {
 
 function copyIn(directory: string): string {
   return `${directory}/copy`;
+}
+
+function beforeIn(directory: string): string {
+  return `${directory}/before`;
 }
 
 /** The order of a filter's items does not count. */

@@ -34,9 +34,9 @@ export interface KeyEvent extends Event {
   readonly op: 'snapshot' | 'create' | 'update' | 'delete';
   /**
    * `expiry`: the key or the named fields have expired. `drop`: its bucket was flushed or dropped. `clock`: the
-   * clocks were corrected, which has moved an expiry.
+   * clocks were corrected, which has moved an expiry. `switch`: a standby was promoted, and has the key in another state.
    */
-  readonly cause: 'write' | 'expiry' | 'drop' | 'clock' | 'snapshot';
+  readonly cause: 'write' | 'expiry' | 'drop' | 'clock' | 'snapshot' | 'switch';
   readonly bucket: string;
   readonly key: Uint8Array;
   /** The answer of TYPE. For `delete`, that before the event. */
@@ -62,6 +62,11 @@ export interface DropEvent extends Event {
   /** Null: all buckets. */
   readonly bucket: string | null;
   readonly key: null;
+}
+
+/** Whether the event comes from a walk over all keys, and so from no transaction. */
+export function isOfWalk({ cause }: KeyEvent): boolean {
+  return cause === 'snapshot' || cause === 'switch';
 }
 
 export type ChangeEvent = KeyEvent | DropEvent;

@@ -4,29 +4,40 @@ import { size } from '../../base/sizes.ts';
 import { hasKey, type SlotRange } from '../../codec/slots.ts';
 import { userKeyOf } from '../../kv/records/key_space.ts';
 import type { KeyRange, StoreView } from '../../kv/records/key_value_store.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import type { EventBatch } from './event_batch.ts';
 import { addEventsOfKey, type Origin, type Versions } from './key_events.ts';
 
 /** The iterator passes at most this many tombstones between two yields. */
-const STEP_RECORDS = size('change-step-records', 64, 2);
+export const STEP_RECORDS = size('change-step-records', 64, 2);
 
-export interface Walk {
+export interface KeyWalk {
   readonly store: StoreView;
   /** The store may still have the keys of other shards. */
   readonly shard: SlotRange | null;
   readonly range: Required<KeyRange>;
-  readonly origin: Origin;
-  readonly versions: Versions;
   /** The ordinal of the next key. */
   ordinal: number;
   /** The last store key that has all its events. */
   last: Uint8Array | null;
 }
 
+export interface Walk extends KeyWalk {
+  readonly origin: Origin;
+  readonly versions: Versions;
+}
+
 /** Yields only between keys, or within one that has many events. */
-export function* walkKeys(batch: EventBatch, walk: Walk): Work<void> {
+export function walkKeys(batch: EventBatch, walk: Walk): Work<void> {
+  return forEachKey(batch, walk, (key) =>
+    addEventsOfKey(batch, walk.origin, walk.ordinal, key, walk.versions),
+  );
+}
+
+/** Visits the keys of the shard that the batch selects. */
+export function* forEachKey(batch: EventBatch, walk: KeyWalk, visit: (key: OfKey) => Work<void>): Work<void> {
   const iterator = walk.store.iterator(walk.range);
   try {
     for (;;) {
@@ -39,8 +50,7 @@ export function* walkKeys(batch: EventBatch, walk: Walk): Work<void> {
       const name = new Uint8Array(iterator.key());
       const key = userKeyOf(name);
       const cost = 2 * recordCost(name.length, iterator.peek().length);
-      if (batch.selects(key.bucket, key.key) && hasKey(walk.shard, key.key))
-        yield* addEventsOfKey(batch, walk.origin, walk.ordinal, key, walk.versions);
+      if (batch.selects(key.bucket, key.key) && hasKey(walk.shard, key.key)) yield* visit(key);
       walk.ordinal++;
       walk.last = name;
       yield batch.isFull ? 'wait' : cost;

@@ -19,6 +19,7 @@ import { type Address, formatAddress, parseAddress } from '../../base/address.ts
 import { EnvelopeError, type Outcome } from '../../base/errors.ts';
 import { assertKnownMark } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
+import { primaryIn } from '../../base/retirement.ts';
 import { SLOTS } from '../../codec/slots.ts';
 import type { Clock } from '../../io/clock.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
@@ -30,12 +31,14 @@ import {
   type CutAttempt,
   type GroupSlots,
   type Marked,
+  type MarkedAncestor,
   type MarkedEntry,
   type NO_MOMENT,
 } from '../../wire/backup/history_transfer.ts';
 import type { TransferAnswer } from '../../wire/backup/table_transfer.ts';
 import type { Waits } from '../waits.ts';
 import { isLoginRefusal, type RemoteOptions, RemoteTables } from './remote_tables.ts';
+import { SuccessorSearch } from './successor_search.ts';
 
 /** For how long each attempt at one cut may put off commits. */
 const DELAYS_MS = [0, 0, 0, 20, COMMIT_DELAY_MS_MAX];
@@ -45,6 +48,10 @@ const REPLY_MS = 3000;
 /** A node that has not answered MARK by then may hang, and another may lead in its place. */
 const MARK_MS = 1000;
 const REPORT_MS = 100;
+/** Stands for the history of a node that has become a standby. */
+const OF_STANDBY = 'standby';
+/** A cluster that has given no cut for this long is left for its successor, or for another one at the named address. */
+const GONE_MS = 3000;
 
 export interface Cut {
   readonly history: string;
@@ -63,6 +70,9 @@ export interface Cut {
   readonly members: Marked['members'];
   /** The addresses of the cluster that served in this one's place before the cut began. Mostly there are none. */
   readonly successor: readonly string[];
+  /** Where a follower that restarts looks for the cluster or its successor, beside `members`. */
+  readonly standbys: readonly string[];
+  readonly ancestors: readonly MarkedAncestor[];
 }
 
 export interface Replica {
@@ -76,7 +86,7 @@ type Writes = 'may wait' | 'never wait';
 
 export interface CutTakerOptions extends RemoteOptions {
   readonly clock: Clock;
-  /** Whether it leaves a retired cluster as soon as the successor answers. */
+  /** Whether it goes on with the cluster's successor. After a planned switch it first gives one cut with all writes. */
   readonly followsSuccessor?: boolean;
 }
 
@@ -93,11 +103,28 @@ interface Member {
 
 type Answered = Member & { readonly marked: { readonly value: Marked } };
 
+interface Marks {
+  readonly history: string;
+  readonly leaders: Answered[];
+  readonly entries: MarkedEntry[];
+}
+
+interface Successor {
+  readonly address: string;
+  readonly marked: Marked;
+  /** The position of the followed cluster among its ancestors. */
+  readonly generation: number;
+}
+
 export class CutTaker {
   /** As the node that the user named has last reported it. */
   history: string | null = null;
-  /** The history that the cluster has taken over from in a planned switch. */
-  predecessor: string | null = null;
+  /** The nearest comes first. */
+  ancestors: readonly MarkedAncestor[] = [];
+  /** The history that it has left for a successor. Its log can still be read. */
+  leftHistory: string | null = null;
+  /** The caller has got a cut with all writes of a retired cluster. One that may have failed to store it sets this back. */
+  hasLastCut = false;
   /** When a node of the cluster last answered, on the monotonic clock. */
   heardAtMs = Number.NEGATIVE_INFINITY;
   readonly #options: CutTakerOptions;
@@ -107,18 +134,56 @@ export class CutTaker {
   /** The other members, by address. */
   readonly #members = new Map<string, Member>();
   #known: Marked['members'];
-  /** They stay, since a standalone server lists no address that works. */
-  readonly #successors = new Set<string>();
+  /** Where the search has found the cluster. That stays, since a standalone server lists no address that works. */
+  #foundAt: string | null = null;
+  #standbys: readonly string[] = [];
+  readonly #search: SuccessorSearch;
+  #successor: Successor | null = null;
+  #isRetired = false;
+  #left: readonly Pick<Answered, 'link' | 'marked'>[] = [];
+  #failingSinceMs: number | null = null;
 
   constructor(options: CutTakerOptions, waits: Waits) {
     this.#options = options;
     this.#waits = waits;
     this.#seed = this.#memberAt(options.from);
     this.#known = (options.others ?? []).map((address) => ({ id: 0, address: formatAddress(address) }));
+    this.#search = new SuccessorSearch(options, (address, outcome) => {
+      this.#consider(address, outcome);
+      if (
+        outcome.ok &&
+        outcome.value.history !== null &&
+        outcome.value.history === (this.history ?? outcome.value.history)
+      )
+        this.#foundAt ??= this.#answered(this.#all).length === 0 ? address : null;
+      waits.wake();
+    });
+  }
+
+  /** The followed cluster among the ancestors of its successor, as soon as one is known. */
+  get parting(): MarkedAncestor | null {
+    return this.#successor?.marked.ancestors?.[this.#successor.generation] ?? null;
+  }
+
+  /** See `Cut`. */
+  get standbys(): readonly string[] {
+    return this.#foundAt === null ? this.#standbys : [this.#foundAt, ...this.#standbys];
+  }
+
+  get members(): Marked['members'] {
+    return this.#known;
+  }
+
+  get #all(): Member[] {
+    return [this.#seed, ...this.#members.values()];
   }
 
   /** Takes what a follower's copy knows, since the node that the user named may be down. An answer counts for more. */
-  recall(history: string, members: Marked['members']): void {
+  recall(history: string, members: Marked['members'], standbys: readonly string[] = []): void {
+    if (this.#options.followsSuccessor) {
+      const addresses = history === this.history ? [] : members.map(({ address }) => address);
+      this.#search.add([...standbys, ...addresses]);
+    }
     if (this.history !== null) return;
     this.history = history;
     this.#known = [...this.#known, ...members];
@@ -126,18 +191,18 @@ export class CutTaker {
 
   /** The connection that asks that node for cuts. */
   linkTo(address: Address): RemoteTables | undefined {
-    return [this.#seed, ...this.#members.values()].find(({ link }) => link.address === address)?.link;
+    return this.#all.find(({ link }) => link.address === address)?.link;
   }
 
   /** How far this machine's clock is ahead of the median of the nodes'. */
   get clockAheadMs(): number {
-    const all = this.#answered([this.#seed, ...this.#members.values()]).map(({ aheadMs }) => aheadMs);
+    const all = this.#answered(this.#all).map(({ aheadMs }) => aheadMs);
     return all.sort((a, b) => Math.abs(a) - Math.abs(b))[(all.length - 1) >> 1] ?? 0;
   }
 
   /** The node that the user named, and the other members as far as they are known. It leaves out those of another cluster. */
   get addresses(): Address[] {
-    const all = [this.#seed, ...this.#members.values()];
+    const all = this.#all;
     return all.flatMap(({ link, history }) =>
       (history ?? this.history) === this.history ? link.address : [],
     );
@@ -151,7 +216,7 @@ export class CutTaker {
 
   /** Asks the leaders which groups there are. @throws As `take`. */
   *findGroups(): Steps<{ readonly history: string; readonly groups: readonly GroupId[] }> {
-    const { history, entries } = yield* this.#mark();
+    const { history, entries } = yield* this.#markLatest(true);
     return { history, groups: entries.map(({ group }) => group) };
   }
 
@@ -166,9 +231,12 @@ export class CutTaker {
   *take(isKnown: IsKnown = () => false, writes: Writes = 'may wait'): Steps<Cut | 'unchanged' | 'overtaken'> {
     const { clock } = this.#options;
     let beganAtMs = clock.monotonicMs();
-    const marked = yield* this.#mark();
-    const successor = marked.leaders[0].marked.value.successor ?? [];
-    if (isKnown(marked.history, marked.entries)) return 'unchanged';
+    const marked = yield* this.#markLatest(this.hasLastCut);
+    const { successor } = marked;
+    if (isKnown(marked.history, marked.entries)) {
+      this.hasLastCut = successor.length > 0;
+      return 'unchanged';
+    }
     const isNear = marked.entries.length > 1;
     for (const [attempt, delayMs] of DELAYS_MS.entries()) {
       if (delayMs > 0 && writes === 'never wait') return 'overtaken';
@@ -187,8 +255,9 @@ export class CutTaker {
       assertKnownMark(formatAddress(this.#options.from), mark);
       const timeMs = Math.ceil(this.wallMs());
       const aheadOfLeaderMs = Math.ceil(timeMs - clock.wallMs() + leaders[0].aheadMs);
-      const aheadsMs = this.#answered([this.#seed, ...this.#members.values()]).map(({ aheadMs }) => aheadMs);
+      const aheadsMs = this.#answered(this.#all).map(({ aheadMs }) => aheadMs);
       const clockSpreadMs = Math.ceil(Math.max(0, Math.max(...aheadsMs) - Math.min(...aheadsMs)));
+      this.hasLastCut = successor.length > 0;
       return {
         history,
         timeMs,
@@ -199,6 +268,8 @@ export class CutTaker {
         entries,
         members: this.#known,
         successor,
+        standbys: this.standbys,
+        ancestors: this.ancestors,
       };
     }
     throw again(`the leaders are more than ${COMMIT_DELAY_MS_MAX} ms away, or too busy to answer`);
@@ -206,7 +277,7 @@ export class CutTaker {
 
   /** Tells the nodes the age of the newest restorable moment, that there is none, or only that the backup runs. It does not wait for a slow node. */
   *report(ageMs: () => number | typeof NO_MOMENT | null): Steps<void> {
-    const members = this.#answered([this.#seed, ...this.#members.values()]);
+    const members = this.#answered(this.#all);
     const areIdle = (): boolean => members.every(({ isBusy }) => !isBusy);
     yield* this.#waits.until(areIdle, REPORT_MS);
     const age = ageMs();
@@ -216,21 +287,88 @@ export class CutTaker {
   }
 
   /** The reachable replicas of the group, as of the last MARK. */
-  replicasOf(group: GroupId): Replica[] {
-    return this.#answered([this.#seed, ...this.#members.values()]).flatMap(({ link, marked: { value } }) => {
-      const leads = value.led.some((entry) => entry.group === group);
-      return value.hosted.includes(group) ? { node: value.node, address: link.address, leads } : [];
-    });
+  replicasOf(group: GroupId, history = this.history): Replica[] {
+    return (history === this.history ? this.#answered(this.#all) : this.#left).flatMap(
+      ({ link, marked: { value } }) => {
+        const leads = value.led.some((entry) => entry.group === group);
+        return value.hosted.includes(group) ? { node: value.node, address: link.address, leads } : [];
+      },
+    );
   }
 
   close(): void {
-    for (const { link } of [this.#seed, ...this.#members.values()]) link.close();
+    for (const { link } of this.#all) link.close();
+    this.#search.close();
   }
 
-  *#mark(): Steps<{ history: string; leaders: Answered[]; entries: MarkedEntry[] }> {
+  /** Like `mark`, and goes on with a successor that is known by now. @param mayLeave Also if the cluster has writes to give. */
+  *#markLatest(mayLeave: boolean): Steps<Marks & { readonly successor: readonly string[] }> {
+    const { clock } = this.#options;
+    const isGone = clock.monotonicMs() >= (this.#failingSinceMs ?? Number.POSITIVE_INFINITY) + GONE_MS;
+    this.#search.ask(
+      this.#isRetired || this.#successor !== null || this.#failingSinceMs !== null ? 'urgent' : 'usual',
+    );
+    // Its last cut must not pass for the present while the successor is about to answer.
+    if (this.#isRetired && this.#failingSinceMs === null)
+      yield* this.#waits.until(() => this.#successor !== null || !this.#search.isBusy, MARK_MS);
+    const next = this.#successor;
+    if (next?.marked.history && (mayLeave || isGone || !this.parting?.isPlanned)) this.#moveTo(next);
+    else if (isGone) this.#trustSeed();
+    const [known, wasRetired] = [this.#successor, this.#isRetired];
+    const sinceMs = this.#failingSinceMs ?? clock.monotonicMs();
+    try {
+      const marks = yield* this.#mark();
+      const { successor = known ? [known.address] : [] } = marks.leaders[0].marked.value;
+      this.#failingSinceMs = null;
+      this.#isRetired = successor.length > 0;
+      const isNews = this.#isRetired && !wasRetired && this.#options.followsSuccessor === true;
+      return isNews ? yield* this.#markLatest(mayLeave) : { ...marks, successor };
+    } catch (error) {
+      this.#failingSinceMs ??= sinceMs;
+      throw error;
+    }
+  }
+
+  #moveTo({ address, marked }: Successor): void {
+    sometimes('a follower goes on with a successor');
+    this.#left = this.#answered(this.#all).map(({ link, marked }) => ({ link, marked }));
+    this.leftHistory = this.history;
+    this.history = marked.history;
+    this.ancestors = marked.ancestors ?? [];
+    this.#known = marked.members;
+    this.#foundAt = address;
+    this.#standbys = [];
+    this.#successor = this.#failingSinceMs = null;
+    this.#isRetired = this.hasLastCut = false;
+    this.#search.clear();
+  }
+
+  /** Takes an unrelated cluster at the named address for the one that the user means, if no node of the last one answers. */
+  #trustSeed(): void {
+    const { marked } = this.#seed;
+    if (!marked?.ok || marked.value.history === null || this.#answered(this.#all).length > 0) return;
+    const { history, successor } = marked.value;
+    if (successor === undefined && !this.ancestors.some((one) => one.history === history))
+      this.history = history;
+  }
+
+  /** Notes where an answer to MARK points, and whether it is a successor's. */
+  #consider(address: string, outcome: Outcome<Marked>): void {
+    if (!this.#options.followsSuccessor) return;
+    this.#search.addFrom(outcome);
+    if (!outcome.ok) return;
+    const { history, ancestors = [] } = outcome.value;
+    const generation = ancestors.findIndex((one) => one.history === this.history);
+    const known = this.#successor?.generation ?? -1;
+    // A new cluster names its history only once it is asked for it.
+    if (generation > known || (generation >= 0 && generation === known && history !== null))
+      this.#successor = { address, marked: outcome.value, generation };
+  }
+
+  *#mark(): Steps<Marks> {
     this.#followMembers();
     const fresh: Member[] = [];
-    const asked = [this.#seed, ...this.#members.values()].filter(({ isBusy }) => !isBusy);
+    const asked = this.#all.filter(({ isBusy }) => !isBusy);
     for (const member of asked) {
       this.#ask<Marked>(member, ['MARK', 0], (outcome) => {
         this.#onMarked(member, outcome);
@@ -265,24 +403,24 @@ export class CutTaker {
   }
 
   #onMarked(member: Member, outcome: Outcome<Marked>): void {
-    member.marked = outcome;
-    if (!outcome.ok) return;
-    const { history, members, wallMs, led, successor, predecessor = null } = outcome.value;
     const { clock, followsSuccessor } = this.#options;
+    member.marked = outcome;
+    this.#consider(formatAddress(member.link.address), outcome);
+    if (!outcome.ok) {
+      if (primaryIn(outcome.error.message).length > 0) member.history = OF_STANDBY;
+      return;
+    }
+    const { history, members, wallMs, led, successor, ancestors = [], standbys = [] } = outcome.value;
     const isSeed = member === this.#seed;
     member.history = history;
     member.aheadMs = clock.wallMs() - wallMs;
-    if (followsSuccessor && (isSeed || history === this.history))
-      for (const address of successor ?? []) this.#successors.add(address);
-    // The user's settings may still name the cluster that was left.
-    const isLeft =
-      successor !== undefined || (followsSuccessor && history !== null && history === this.predecessor);
-    if (isLeft && this.history !== null && history !== this.history) return;
+    // The user's settings may still name a cluster that was left.
+    const isOther = history !== null && this.history !== null && history !== this.history;
+    if (isOther && (followsSuccessor || successor !== undefined)) return;
     // A seed that has no replica of the history's name yet leaves the decision to the members that it lists.
-    if (isSeed || this.history === null || (followsSuccessor && predecessor === this.history))
-      this.history = history ?? this.history;
+    if (isSeed || this.history === null) this.history = history ?? this.history;
     const isOurs = history === this.history;
-    if (isOurs) [this.predecessor, this.heardAtMs] = [predecessor, clock.monotonicMs()];
+    if (isOurs) [this.ancestors, this.#standbys, this.heardAtMs] = [ancestors, standbys, clock.monotonicMs()];
     if (isOurs && members.length > 0 && led.some(({ group }) => shardOfGroup(group) === null))
       this.#known = members;
     else if (isOurs || isSeed) {
@@ -298,7 +436,7 @@ export class CutTaker {
     const seed =
       marked?.ok && !isBusy && (history ?? this.history) === this.history ? marked.value.node : null;
     const others = this.#known.filter(({ id }) => id !== seed).map(({ address }) => address);
-    const wanted = new Set([...others, ...this.#successors]);
+    const wanted = new Set(this.#foundAt === null ? others : [...others, this.#foundAt]);
     for (const [address, { link }] of this.#members) {
       if (wanted.has(address)) continue;
       this.#members.delete(address);
@@ -320,9 +458,14 @@ export class CutTaker {
   #whyIncomplete(): Error {
     const seed = this.#seed.marked;
     const isFirst = this.heardAtMs === Number.NEGATIVE_INFINITY;
-    if (seed?.ok === false && (this.#known.length === 0 || (isFirst && isLoginRefusal(seed.error))))
+    const isSentOn = this.#options.followsSuccessor && this.#seed.history === OF_STANDBY;
+    if (
+      seed?.ok === false &&
+      !isSentOn &&
+      (this.#known.length === 0 || (isFirst && isLoginRefusal(seed.error)))
+    )
       return seed.error;
-    const reasons = [this.#seed, ...this.#members.values()].flatMap(({ link, marked, isBusy, history }) => {
+    const reasons = this.#all.flatMap(({ link, marked, isBusy, history }) => {
       const address = formatAddress(link.address);
       if ((history ?? this.history) !== this.history) return `${address} belongs to another cluster`;
       // The next login may take longer than MARK may.

@@ -30,9 +30,11 @@ export function* readLog(
   { history, group, from, to }: LogRange,
   attempt: number,
 ): Steps<LogPiece | string> {
-  if (cuts.history !== history) return 'the cluster was replaced';
+  const isLeft = cuts.history !== history;
+  if (isLeft && (cuts.leftHistory !== history || attempt > ATTEMPTS_WITHOUT_LEADER))
+    return 'the cluster was replaced';
   // The leader knows first that the entries are committed.
-  const replicas = cuts.replicasOf(group).sort((a, b) => Number(b.leads) - Number(a.leads));
+  const replicas = cuts.replicasOf(group, history).sort((a, b) => Number(b.leads) - Number(a.leads));
   let failure: unknown = replicas.length === 0 ? again(`no replica of ${titleOf(group)} answers`) : null;
   let isGoneAtLeader = false;
   for (const { address, leads } of replicas) {

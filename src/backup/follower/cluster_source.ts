@@ -30,8 +30,9 @@ const READS_MAX = 16;
 const LOG_REPLY_MS = 10_000;
 /** The nodes keep little log, so a follower that cannot apply it keeps much. */
 const UNAPPLIED_BYTES_MAX = 4 * 1024 ** 3;
+const SWITCH: Gap = { gap: 'a standby was promoted', isSwitch: true };
 
-export interface ClusterSourceOptions extends CutTakerOptions {
+export interface ClusterSourceOptions extends Omit<CutTakerOptions, 'followsSuccessor'> {
   /** Limits the fetching of tables. */
   readonly bytesPerSecond: number;
   /** The time between two cuts. */
@@ -56,7 +57,7 @@ export class ClusterSource implements Source {
     this.address = [options.from, ...(options.others ?? [])].map(formatAddress).join();
     this.#options = options;
     this.#waits = new Waits(options.clock);
-    this.#cuts = new CutTaker(options, this.#waits);
+    this.#cuts = new CutTaker({ ...options, followsSuccessor: true }, this.#waits);
     this.#logLinks = Array.from({ length: READS_MAX }, () => new NodeLinks(options, LOG_REPLY_MS));
     this.#baseLinks = new NodeLinks(options);
     this.#reporter = options.reportAs && new LagReporter(options, options.reportAs);
@@ -69,15 +70,20 @@ export class ClusterSource implements Source {
   *openBase(wanted: string | null): Steps<Base> {
     const links = this.#baseLinks;
     const { history, groups } = yield* this.#cuts.findGroups();
-    if (wanted !== null && history !== wanted && wanted !== this.#cuts.predecessor)
-      throw otherHistory(this.address, wanted, history);
+    const { ancestors, members, standbys } = this.#cuts;
+    const isSwitch = ancestors.some((one) => one.history === wanted);
+    if (wanted !== null && history !== wanted && !isSwitch) throw otherHistory(this.address, wanted, history);
     const tables = new HeldTables({ ...this.#options, cuts: this.#cuts, links, waits: this.#waits });
-    const held = yield* tables.hold(history, groups, ({ leads }) => Number(leads));
+    const origin = isSwitch ? yield* tables.holdOrigin(history) : null;
+    const held = origin ?? (yield* tables.hold(history, groups, ({ leads }) => Number(leads)));
     const options = { ...this.#options, base: null };
     return {
       history,
       groups: held,
       completeAtMs: 0,
+      ...(origin && {
+        origin: { timeMs: ancestors[0].timeMs, mark: origin[0].mark ?? 0, members, standbys },
+      }),
       *download({ disk, compressions }, directory, onProgress) {
         // All nodes of a standby may fetch the same table, and would all have its damage.
         const check = (path: string, number: number, link: RemoteTables) =>
@@ -104,6 +110,7 @@ export class ClusterSource implements Source {
         const last = log.last.positions[at];
         return last.group === group && last.index === index && last.term === term;
       });
+    this.#cuts.hasLastCut = false;
     for (let mayDelayAtMs = 0; ;) {
       yield* intake.awaitApplied(UNAPPLIED_BYTES_MAX);
       const [beganAtMs, timeMs] = [clock.monotonicMs(), Math.floor(this.wallMs())];
@@ -114,19 +121,27 @@ export class ClusterSource implements Source {
         continue;
       }
       mayDelayAtMs = beganAtMs + INTERVALS_BEFORE_DELAY * intervalMs;
-      if (cut === 'unchanged') intake.onDrained(timeMs);
-      else {
+      // A retired cluster shows the past, since its successor has later writes.
+      const { parting } = this.#cuts;
+      if (cut === 'unchanged') {
+        if (parting === null) intake.onDrained(timeMs);
+      } else {
+        const pastMs = parting && Math.max(parting.timeMs, log.last.timeMs ?? 0);
         intake.onBehind(cut.entries);
-        const gap = yield* this.#fetch(cut, intake);
-        if (gap !== null) return gap;
+        const gap = yield* this.#fetch({ ...cut, timeMs: pastMs ?? cut.timeMs }, intake);
+        if (gap !== null) return this.#cuts.parting === null ? gap : SWITCH;
         intake.onFetched();
       }
       yield* this.#waits.pause(beganAtMs + intervalMs - clock.monotonicMs());
     }
   }
 
-  recall(history: string, members: Marked['members']): void {
-    this.#cuts.recall(history, members);
+  recall(history: string, members: Marked['members'], standbys: readonly string[]): void {
+    this.#cuts.recall(history, members, standbys);
+  }
+
+  enrol(digest: string, address: string): void {
+    if (this.#reporter !== undefined) this.#reporter.enrolment = [digest, address];
   }
 
   contact(): { readonly addresses: readonly string[]; readonly silentMs: number } {
@@ -148,7 +163,7 @@ export class ClusterSource implements Source {
     this.#waits.wake();
   }
 
-  *#fetch({ history, timeMs, mark, entries, members }: Cut, intake: Intake): Steps<Gap | null> {
+  *#fetch({ history, timeMs, mark, entries, members, standbys }: Cut, intake: Intake): Steps<Gap | null> {
     const { address } = this;
     const { log } = intake;
     if (history !== log.history) return this.#gapTo(log.history);
@@ -167,20 +182,23 @@ export class ClusterSource implements Source {
       const { timeMs: lastMs } = log.last;
       const [reached] = log.positions.values();
       if (entries.length === 1 && lastMs !== undefined && reached.index < entries[0].index) {
-        yield* log.addMoment({ history, timeMs: lastMs, mark, positions: [reached], members }, address);
+        yield* log.addMoment(
+          { history, timeMs: lastMs, mark, positions: [reached], members, standbys },
+          address,
+        );
         yield* intake.awaitApplied(UNAPPLIED_BYTES_MAX);
       }
     }
     const positions = entries.map(({ group, index, term }) => ({ group, index, term, checksum: null }));
-    yield* log.addMoment({ history, timeMs, mark, positions, members }, address);
+    yield* log.addMoment({ history, timeMs, mark, positions, members, standbys }, address);
     return null;
   }
 
   /** The cluster has another history than the copy. @throws EnvelopeError `OTHER_HISTORY` unless it is the copy's successor */
   #gapTo(own: string): Gap {
-    const { history, predecessor } = this.#cuts;
-    if (predecessor !== own) throw otherHistory(this.address, own, `${history}`);
-    return { gap: `the cluster has retired, and its successor has begun the history ${history}` };
+    const { history, ancestors } = this.#cuts;
+    if (!ancestors.some((one) => one.history === own)) throw otherHistory(this.address, own, `${history}`);
+    return SWITCH;
   }
 
   /** Adds a piece of each group. It reads them side by side, since the cluster may be far away. */

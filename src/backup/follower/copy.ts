@@ -45,6 +45,20 @@ export function* removeInSteps(disk: Disk, path: string): Steps<void> {
   }
 }
 
+/** Fills the replay's directory anew, with links to the tables of another, and opens it. */
+export function* openOnLinks(
+  disk: Disk,
+  replay: Replay,
+  from: string,
+  groups: readonly GroupTables[],
+): Steps<void> {
+  const to = replay.directory;
+  yield* removeInSteps(disk, to);
+  for (const name of DIRECTORIES) disk.makeDirectory(`${to}/${name}`);
+  yield* linkTables(disk, { from, to }, groups);
+  yield* replay.open(groups);
+}
+
 /** Another source or chain may name the same state by an earlier time. A longer step back is that of a clock which was set. */
 function notBefore(last: Reached | null, moment: Reached): Reached {
   const backMs = (last?.timeMs ?? 0) - moment.timeMs;
@@ -110,13 +124,8 @@ export class Copy {
   }
 
   /** Opens the stores on links to the tables of that directory. */
-  *load(from: string, groups: readonly GroupTables[]): Steps<void> {
-    const { disk } = this.#options;
-    const to = `${this.#directory}/live`;
-    yield* removeInSteps(disk, to);
-    for (const name of DIRECTORIES) disk.makeDirectory(`${to}/${name}`);
-    yield* linkTables(disk, { from, to }, groups);
-    yield* this.replay.open(groups);
+  load(from: string, groups: readonly GroupTables[]): Steps<void> {
+    return openOnLinks(this.#options.disk, this.replay, from, groups);
   }
 
   /** Applies the next stored moment. After a full disk, another call goes on. @param address Names the source in an error. */

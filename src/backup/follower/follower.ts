@@ -63,6 +63,10 @@ export interface FollowerOptions extends Omit<ReplayOptions, 'groups'> {
   readonly onEvent?: (event: FollowerEvent) => void;
 }
 
+function startOf({ groups }: Base): Reached['positions'] {
+  return groups.map(({ group, index }) => ({ group, index, term: UNKNOWN_TERM, checksum: null }));
+}
+
 export class Follower {
   #options: FollowerOptions & CopyOptions;
   readonly #waits: Waits;
@@ -322,12 +326,7 @@ export class Follower {
     const base = yield* source.openBase(old?.log.history ?? null);
     this.#assertOpen();
     for (const name of ['moments', 'kept']) yield* removeInSteps(disk, `${path}/${name}`);
-    const positions = base.groups.map(({ group, index }) => ({
-      group,
-      index,
-      term: UNKNOWN_TERM,
-      checksum: null,
-    }));
+    const positions = startOf(base);
     const copy = yield* Copy.open(this.#options, number, { history: base.history, positions, index: 0 });
     this.#next = copy;
     try {
@@ -358,6 +357,8 @@ export class Follower {
       tables,
     }));
     yield* copy.load(from, groups);
+    if (base.origin)
+      copy.moment = { ...base.origin, history: base.history, positions: startOf(base), isOrigin: true };
     while (copy.moment === null || copy.moment.timeMs < base.completeAtMs) {
       const outcome = yield* this.#advance(copy, SPACE_CHECK_MS, base.completeAtMs);
       if (typeof outcome === 'object') {
@@ -447,7 +448,8 @@ export class Follower {
   #fetchInto(copy: Copy): void {
     this.#assertOpen();
     copy.log.rewind();
-    if (copy === this.#copy) this.#options.source.recall?.(copy.log.history, copy.log.last.members ?? []);
+    const { history, members = [], standbys = [] } = copy.log.last;
+    if (copy === this.#copy) this.#options.source.recall?.(history, members, standbys);
     this.#fetcher = new Fetcher(
       { ...this.#options, onTrouble: (error) => this.#onTrouble(error, 'log') },
       copy,

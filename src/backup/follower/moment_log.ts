@@ -53,12 +53,17 @@ export interface Reached {
   readonly logObject?: string;
   /** The cluster's, if it came from there. The log lacks the founders. */
   readonly members?: Marked['members'];
+  /** Likewise. See `Cut.standbys`. */
+  readonly standbys?: readonly string[];
+  /** It is the state with which a promoted cluster began. */
+  readonly isOrigin?: true;
 }
 
 export type MomentRecord = { readonly run: EntryRun } | { readonly moment: Reached };
 
 /** The place in the log that a copy's tables cover, and what they hold. */
-export interface LogStart extends Pick<Reached, 'history' | 'positions' | 'logObject' | 'members'> {
+export interface LogStart
+  extends Pick<Reached, 'history' | 'positions' | 'logObject' | 'members' | 'standbys'> {
   readonly index: Index;
   /** A base has none before its first moment. */
   readonly timeMs?: number;

@@ -9,11 +9,13 @@ import type { GroupId, Index } from '../../log/entry.ts';
 import type { TableEntry } from '../../lsm/manifest.ts';
 import type { Marked } from '../../wire/backup/history_transfer.ts';
 import type { Position } from '../history/contents.ts';
-import type { MomentLog } from './moment_log.ts';
+import type { MomentLog, Reached } from './moment_log.ts';
 
 /** The source no longer has the entries that come next. */
 export interface Gap {
   readonly gap: string;
+  /** A standby was promoted, and the next base is the successor's. */
+  readonly isSwitch?: true;
 }
 
 interface TableFiles {
@@ -32,6 +34,8 @@ export interface Base {
   }[];
   /** The copy is complete with the first moment that is not before this time. */
   readonly completeAtMs: number;
+  /** Set if the tables are the state with which a promoted cluster began. They are a moment by themselves. */
+  readonly origin?: Pick<Reached, 'timeMs' | 'mark' | 'members' | 'standbys'>;
   /**
    * Reuses what an earlier attempt has left in `scratch`.
    * @returns the directory that has the tables.
@@ -66,7 +70,9 @@ export interface Source {
   /** Adds moment after moment. After an error, another call goes on from there. */
   follow(intake: Intake): Steps<Gap>;
   /** Tells a cluster's source what the copy knows of that cluster. */
-  recall?(history: string, members: Marked['members']): void;
+  recall?(history: string, members: Marked['members'], standbys: readonly string[]): void;
+  /** Tells a cluster how this standby will prove its promotion, and where it listens. */
+  enrol?(digest: string, address: string): void;
   /** The nodes of a cluster that it knows, and for how long none has answered. */
   contact?(): { readonly addresses: readonly string[]; readonly silentMs: number };
   /** Tells a cluster of its follower. It does not wait. */

@@ -79,9 +79,9 @@ export class Following {
   }
 
   /** See `StandbyState`. */
-  get primary(): Pick<StandbyState, 'primary' | 'hearsPrimary'> {
+  get primary(): Pick<StandbyState, 'primary' | 'hearsPrimary' | 'isLockedOut'> {
     const { addresses = [], silentMs = Number.POSITIVE_INFINITY } = this.#options.source.contact?.() ?? {};
-    return { primary: addresses, hearsPrimary: silentMs < CONTACT_MS };
+    return { primary: addresses, hearsPrimary: silentMs < CONTACT_MS, isLockedOut: this.#lockout.isOn };
   }
 
   get isTakingBase(): boolean {
@@ -94,6 +94,7 @@ export class Following {
     const lasting = trouble !== null && trouble.forMs >= TROUBLE_AFTER_MS ? trouble.error.message : null;
     return {
       source: this.#options.source.address,
+      primary: this.#options.source.contact?.().addresses ?? [],
       // The successor may have later writes.
       lagMs: retirement === null ? lagMs : null,
       ageMs: lagMs,

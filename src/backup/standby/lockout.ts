@@ -22,6 +22,10 @@ export class Lockout {
     if (disk.exists(path)) this.onRefused(wallMs);
   }
 
+  get isOn(): boolean {
+    return this.#refusedAtMs !== null;
+  }
+
   onRefused(wallMs: number): void {
     this.#refusedAtMs = wallMs;
     this.#front.setLockedOut(true);

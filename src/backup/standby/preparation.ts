@@ -10,17 +10,24 @@ import { parseAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
-import { concatBytes } from '../../codec/bytes.ts';
+import { concatBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { DIRECTORIES, shardDirectory, shardsWithDirectory } from '../../directory/paths.ts';
 import type { Random } from '../../io/random.ts';
 import type { Steps } from '../../io/steps.ts';
+import { storeKey } from '../../kv/records/key_space.ts';
+import { decodeStored } from '../../kv/records/stored_value.ts';
+import { SYSTEM_BUCKET } from '../../kv/requests/request.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
 import { drawIdentity } from '../../server/discovery/discovery.ts';
+import { GROUP } from '../../tools/inspect/new_store.ts';
 import {
+  type Ancestor,
+  ancestorsOf,
   type Carried,
   type GroupIndex,
   type Lack,
   type Plan,
+  PROMOTION_KEY,
   type Promotion,
   planText,
 } from '../../wire/backup/promotion.ts';
@@ -129,7 +136,8 @@ export class Preparation {
     const { plan } = this;
     const moment = planText(plan);
     this.#replay.assertAt(plan.positions, 'the promotion');
-    const promotion = JSON.stringify({ plan, aborted: this.#undecided() } satisfies Promotion);
+    const earlier = plan.primary && { earlier: this.#ancestors() };
+    const promotion = JSON.stringify({ plan, aborted: this.#undecided(), ...earlier } satisfies Promotion);
     this.#replay.endTransactions();
     yield* this.#replay.finish('promotion', plan.mark);
     const peers = plan.members.map((member) => {
@@ -154,6 +162,11 @@ export class Preparation {
 
   close(): void {
     this.#replay.close();
+  }
+
+  #ancestors(): Ancestor[] {
+    const record = this.#replay.groups.get(GROUP)?.store.get(storeKey(SYSTEM_BUCKET, utf8(PROMOTION_KEY)));
+    return ancestorsOf(record ? JSON.parse(fromUtf8(decodeStored(record).value)) : null);
   }
 
   /** In an order that is the same on every node. */

@@ -11,7 +11,7 @@
  * The new cluster's number is a hash of the plan. So nodes that two tools have given different plans refuse each other.
  */
 
-import { type Address, formatAddress, isLoopback, isSameAddress } from '../../base/address.ts';
+import { type Address, formatAddress, isLoopback, isSameAddress, isWildcard } from '../../base/address.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import { isInFavourOf } from '../../base/retirement.ts';
 import type { Steps } from '../../io/steps.ts';
@@ -33,12 +33,13 @@ const SURVEY_MS = 3000;
 /** The node has taken the connection. */
 const IS_SLOW = /no answer (within|to the login)/;
 const POLL_MS = 20;
-const WILDCARDS = ['0.0.0.0', '::'];
 
 export interface Promoted {
   readonly plan: Plan;
   /** Why the retired primary does not know yet that its successor serves, or null. */
   readonly unannounced: string | null;
+  /** The primary had refused the standby's login, so a change of the users may be among the lost writes. */
+  readonly wasLockedOut: boolean;
 }
 
 /** @throws EnvelopeError */
@@ -53,7 +54,8 @@ export function* promote(options: PromoteOptions): Steps<Promoted> {
     yield* inParallel(options, standbys, (node) => prepare(node, others(node), plan, options));
     options.onProgress('starting the cluster');
     yield* inParallel(options, nodes, (node) => commit(node, plan, options));
-    return { plan, unannounced: yield* announceSuccessor(plan, options) };
+    const wasLockedOut = standbys.some(({ state }) => state.isLockedOut);
+    return { plan, wasLockedOut, unannounced: yield* announceSuccessor(plan, options) };
   } finally {
     for (const link of links) link.close();
   }
@@ -125,8 +127,8 @@ function* makePlan(nodes: readonly Surveyed<StandbyState>[], options: PromoteOpt
   const { source } = nodes[0].state;
   // A service in front of the primary has no nodes once they have retired, and are not ready.
   const known = [
-    ...addressesIn([source]).map(formatAddress),
     ...nodes.flatMap(({ state }) => state.primary ?? []),
+    ...addressesIn([source]).map(formatAddress),
   ];
   const primary = options.primary.length > 0 ? options.primary : addressesIn([...new Set(known)]);
   const hasSucceeded = ({ state }: Surveyed<StandbyState>): boolean =>
@@ -155,14 +157,15 @@ function* makePlan(nodes: readonly Surveyed<StandbyState>[], options: PromoteOpt
     ...heir,
     members,
     retired: held.some(hasSucceeded) ? primary.map(formatAddress) : null,
-    ...heldTimeOf(held),
+    ...heldPartsOf(held),
   };
 }
 
-/** The nodes' own times, so that a repeat or a second tool makes the same plan. The median outvotes a wrong clock. */
-function heldTimeOf(held: readonly Surveyed<StandbyState>[]): Pick<Plan, 'heldAtMs'> {
+/** The nodes' own words, so that a repeat or a second tool makes the same plan. The median outvotes a wrong clock. */
+function heldPartsOf(held: readonly Surveyed<StandbyState>[]): Pick<Plan, 'heldAtMs' | 'primary'> {
   const times = held.flatMap(({ state }) => state.heldAtMs ?? []).sort((a, b) => a - b);
-  return times.length < held.length ? {} : { heldAtMs: times[times.length >> 1] };
+  const primary = [...new Set(held.flatMap(({ state }) => state.primary ?? []))].sort();
+  return times.length < held.length ? {} : { heldAtMs: times[times.length >> 1], primary };
 }
 
 function unionOf(
@@ -245,9 +248,7 @@ function* commit({ link }: Surveyed, plan: Plan, { clock, waitMs }: PromoteOptio
 function successorOf(nodes: readonly Surveyed<StandbyState>[], { announced = [] }: PromoteOptions): string[] {
   if (announced.length > 0) return announced.map(formatAddress);
   return nodes.map(({ address: dialled, state: { address, listen } }) => {
-    const isSpecific = addressesIn([listen]).some(
-      ({ host }) => !isLoopback(host) && !WILDCARDS.includes(host),
-    );
+    const isSpecific = addressesIn([listen]).some(({ host }) => !isLoopback(host) && !isWildcard(host));
     return address ?? (isLoopback(dialled.host) && isSpecific ? listen : formatAddress(dialled));
   });
 }

@@ -29,6 +29,7 @@ import {
   planText,
   type StandbyState,
 } from '../../wire/backup/promotion.ts';
+import { digestOfId } from '../../wire/backup/succession.ts';
 import { CHECKPOINT_FILE } from '../follower/checkpoint.ts';
 import { removeInSteps } from '../follower/copy.ts';
 import type { Source } from '../follower/source.ts';
@@ -169,6 +170,7 @@ class StandbyNode {
   readonly #options: StandbyNodeOptions;
   readonly #files: StandbyFiles;
   readonly #id: string;
+  readonly #digest: string;
   readonly #waits: Waits;
   readonly #requests: Asked[] = [];
   #stage: Stage;
@@ -182,6 +184,7 @@ class StandbyNode {
     this.#options = options;
     this.#files = files;
     this.#id = files.readId();
+    this.#digest = digestOfId(secretsOf(options.front), this.#id);
     this.#stage = stage;
     this.#waits = new Waits(options.front.clock);
   }
@@ -236,6 +239,7 @@ class StandbyNode {
     try {
       const source = yield* resultOf<Source>(openSource, () => {});
       this.#hasSource = true;
+      source.enrol?.(this.#digest, this.#options.address ?? storedAddress(front.listen));
       return source;
     } catch (error) {
       if (!front.disk.exists(`${this.#files.copy}/${CHECKPOINT_FILE}`)) throw error;
@@ -253,7 +257,11 @@ class StandbyNode {
     yield* removeInSteps(front.disk, directory);
     front.disk.makeDirectory(directory);
     yield (done) => front.disk.syncDirectory(directory, done);
-    const standby = { status: () => this.#status(), answer: this.#answer };
+    const standby = {
+      status: () => this.#status(),
+      answer: this.#answer,
+      isFollowingAs: (digest: string) => this.#stage.name === 'following' && digest === this.#digest,
+    };
     // A sentinel would name the standby as a master.
     const own = { id: 1, members: [front.address ?? front.listen], login: undefined, sentinelPort: 0 };
     return yield* resultOf<Node>(

@@ -4,7 +4,7 @@
  * A drop is not sent as Debezium's truncate, at which consumers empty their table. A drop is one shard's, and partitions are
  * read in any order, so that would delete later writes. Each dropped key has its own delete.
  */
-import type { KeyEvent } from '../../backup/changes/event.ts';
+import { isOfWalk, type KeyEvent } from '../../backup/changes/event.ts';
 import { formatField } from '../../tools/exchange/json_format.ts';
 import { formatMembers } from '../event_json.ts';
 
@@ -43,6 +43,6 @@ export function formatEnvelope(event: KeyEvent, { version, name }: Origin, nowMs
     cause: event.cause,
     continues: event.continues,
   });
-  const transaction = event.cause === 'snapshot' ? 'null' : `{"id":"${event.transaction}"}`;
+  const transaction = isOfWalk(event) ? 'null' : `{"id":"${event.transaction}"}`;
   return `{"before":${before},"after":${after},"source":${source},"op":"${OPS[op]}","ts_ms":${nowMs},"transaction":${transaction}}`;
 }

@@ -10,7 +10,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import type { ChangeEvent, KeyEvent } from '../../backup/changes/event.ts';
+import { type ChangeEvent, isOfWalk, type KeyEvent } from '../../backup/changes/event.ts';
 import { commandsOf } from '../../backup/changes/event_commands.ts';
 import { equalBytes, utf8 } from '../../codec/bytes.ts';
 import { DATABASES_MAX, databaseOfBucket } from '../../protocol/databases.ts';
@@ -130,8 +130,7 @@ export class RedisTarget implements Target {
     for (const event of events) {
       // The source has such a key if it was imported from a Redis with a mark.
       if (event.op === 'drop' || equalBytes(event.key, MARK)) continue;
-      const isBetween =
-        event.cause === 'snapshot' || event.transaction !== this.#pending.at(-1)?.event.transaction;
+      const isBetween = isOfWalk(event) || event.transaction !== this.#pending.at(-1)?.event.transaction;
       if (this.#pendingBytes >= (isBetween ? MULTI_BYTES : MULTI_BYTES_MAX)) await this.flush();
       const commands = commandsOf(event, (unixMs) => Number(String(held(unixMs)))).map(withinRedisLimit);
       this.#pending.push({ event, database: this.#databaseOf(event), commands });

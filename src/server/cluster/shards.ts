@@ -20,6 +20,7 @@ import { interpreterOf, type SharedParts } from './groups/host_group.ts';
 import type { GroupParts, HostedGroup } from './groups/hosted_group.ts';
 import { Balancer } from './placement/balancer.ts';
 import { ShardUpkeep } from './placement/shard_upkeep.ts';
+import type { Fence } from './routing/fence.ts';
 import type { Router } from './routing/router.ts';
 import { ReviewSchedule } from './shards/review_schedule.ts';
 import { SessionProofs } from './shards/session_proofs.ts';
@@ -62,12 +63,13 @@ export class Shards implements ShardContext {
   readonly writes: WriteAdmission;
   /** On a standby it has the keys, and the first group only the node's own sessions. Null on any other node. */
   readonly standby: Standby | null;
-  /** Set once any replica on this node has retired. The node then serves no data. */
+  /** Set once any replica on this node has retired, or a standby has proved its promotion. The node then serves no data. */
   retirement: Retirement | null = null;
   onRetirement: () => void = () => {};
   /** The addresses of the standbys' nodes that may take this cluster's place. Clients try them when no member answers. */
   standbys: readonly string[] = [];
   onStandbys: () => void = () => {};
+  readonly fence: Fence;
   readonly #parts: ShardsOptions;
   readonly #replicas: ShardReplicas;
   readonly #upkeep: ShardUpkeep;
@@ -81,6 +83,7 @@ export class Shards implements ShardContext {
     const { shared, groups, routers } = parts;
     const { options } = shared;
     this.#parts = parts;
+    this.fence = parts.shared.fence;
     this.options = options;
     this.peers = shared.peers;
     this.first = shared.first();

@@ -78,6 +78,8 @@ export interface Events extends ClientEvents {
   linkUp(peer: NodeId): void;
   /** The first group has another leader, or none. */
   leaderChange(): void;
+  /** An entry that changes the system bucket is being applied, or a snapshot was installed. */
+  systemChange(): void;
   /** `Shards.retirement` is set, or has changed. */
   retirement(): void;
   /** `Shards.standbys` has changed. */

@@ -46,6 +46,7 @@ export class RunningFeatures {
     moment: ignore,
     linkUp: ignore,
     leaderChange: ignore,
+    systemChange: ignore,
     retirement: ignore,
     standbys: ignore,
     stopping: ignore,

@@ -35,6 +35,7 @@ import { type NodeParts, openParts, releaseParts } from '../cluster/groups/node_
 import { PieceExchange } from '../cluster/piece_exchange.ts';
 import { ShardReadiness } from '../cluster/placement/shard_readiness.ts';
 import { degradedShards, shardsWithoutLeader } from '../cluster/placement/shard_status.ts';
+import { Fence } from '../cluster/routing/fence.ts';
 import type { Router } from '../cluster/routing/router.ts';
 import { Shards } from '../cluster/shards.ts';
 import type { Standby } from '../cluster/standby/standby.ts';
@@ -177,6 +178,7 @@ export class Node {
       resultBudget: new ResultBudget(),
       replayBudget: new ReplayBudget(),
       forwardedWrites: new WriteAdmission(options.clock),
+      fence: new Fence(),
       options,
       log,
       peers,
@@ -310,7 +312,8 @@ export class Node {
         whyNotReady(hosted, status).filter((why) => hosted.group === FIRST_GROUP || why === 'disk full'),
       ),
     );
-    if (this.#shardReadiness.isCatchingUp || this.standby?.moment === null) reasons.add('catching up');
+    if (this.#shardReadiness.isCatchingUp || this.standby?.moment === null || this.#shards.fence.isHolding)
+      reasons.add('catching up');
     if (this.#shards.retirement !== null) reasons.add('retired');
     if (this.standby?.isLockedOut === true) reasons.add('locked out');
     if (reasons.size === 0) this.#shardReadiness.onReady();
@@ -429,6 +432,7 @@ export class Node {
     shards.first.stateMachine.onSystemChange = () => {
       users.load();
       shards.onSystemChange();
+      this.#features.events.systemChange();
     };
   }
 

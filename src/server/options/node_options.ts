@@ -117,6 +117,8 @@ export interface NodeOptions {
   readonly descriptorsMax?: number;
   /** Makes a standalone node the front of a standby: it serves what `Node.standby` is shown, and takes no writes. */
   readonly standby?: StandbyOptions;
+  /** With it, a promoted node dials its old primary. Default: `network`. */
+  readonly primaryNetwork?: Pick<Network, 'connect'>;
   /** Called after a fatal error has stopped the node. */
   readonly onFailure: (error: Error) => void;
 }

@@ -5,6 +5,8 @@ import type { PromotionRequest } from '../../wire/backup/promotion.ts';
 
 export interface StandbyOptions {
   status(): StandbyStatus;
+  /** Whether it follows, and has the id of that digest. See `wire/backup/succession.ts`. */
+  isFollowingAs?(digest: string): boolean;
   /** Takes a request of `envelopedb promote`. Without it, the standby cannot be promoted. */
   answer?(request: PromotionRequest, done: (outcome: Outcome<unknown>) => void): void;
 }
@@ -12,6 +14,8 @@ export interface StandbyOptions {
 export interface StandbyStatus {
   /** The primary's address, or the history's. It has no password. */
   readonly source: string;
+  /** The addresses of the primary's nodes, as far as they are known. */
+  readonly primary?: readonly string[];
   /** How far the shown moment is behind the primary. Null while that is unknown. */
   readonly lagMs: number | null;
   /** The age of that moment, also where the primary has retired. Default: `lagMs`. */

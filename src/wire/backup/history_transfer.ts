@@ -2,6 +2,7 @@
 import { EnvelopeError } from '../../base/errors.ts';
 import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
 import type { Entry, EntryKind, GroupId, Index, Term } from '../../log/entry.ts';
+import type { Ancestor } from './promotion.ts';
 
 /** The key in the system bucket that names the cluster's history. A restore deletes it. */
 export const HISTORY_KEY = 'history';
@@ -38,9 +39,13 @@ export interface Marked {
   readonly takesCuts: true;
   /** The addresses of the cluster that serves in the place of this retired one. */
   readonly successor?: readonly string[];
-  /** The history of the cluster that has retired in favour of this one. */
-  readonly predecessor?: string;
+  /** The nearest comes first. */
+  readonly ancestors?: readonly MarkedAncestor[];
+  /** See `Shards.standbys`. */
+  readonly standbys?: readonly string[];
 }
+
+export type MarkedAncestor = Pick<Ancestor, 'history' | 'timeMs' | 'isPlanned'>;
 
 /** The answer to CONFIRM. */
 export interface Confirmed {

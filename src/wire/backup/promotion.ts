@@ -14,6 +14,7 @@ export const PROMOTION_KEY = 'promotion';
 export const PROBE_KEY = 'standby-probe';
 /** A part of the log travels in pieces of this size. */
 export const CARRIED_BYTES_MAX = 512 * 1024;
+const ANCESTORS_MAX = 16;
 
 export interface GroupIndex {
   readonly group: GroupId;
@@ -38,12 +39,34 @@ export interface Plan {
   readonly retired: readonly string[] | null;
   /** When the nodes stopped following, which decides the new revisions. Absent unless all of them have reported it. */
   readonly heldAtMs?: number | undefined;
+  /** The addresses at which the nodes have followed the primary. Absent with `heldAtMs`. */
+  readonly primary?: readonly string[] | undefined;
 }
 
 export interface Promotion {
   readonly plan: Plan;
   /** The revisions of the transactions that were open and undecided at the plan's positions. */
   readonly aborted: readonly GroupIndex[];
+  /** The predecessor's own ancestors. */
+  readonly earlier?: readonly Ancestor[];
+}
+
+/** A cluster whose place was taken by this one, or by another of its ancestors. */
+export interface Ancestor extends Pick<Plan, 'history' | 'timeMs' | 'ids'> {
+  /** It had retired, so its successor has all its writes. */
+  readonly isPlanned: boolean;
+  readonly addresses: readonly string[];
+}
+
+/** The nearest comes first. */
+export function ancestorsOf(promotion: Promotion | null): Ancestor[] {
+  if (promotion === null) return [];
+  const { history, timeMs, ids, retired, primary: addresses = [] } = promotion.plan;
+  const all = [
+    { history, timeMs, ids, isPlanned: retired !== null, addresses },
+    ...(promotion.earlier ?? []),
+  ];
+  return all.slice(0, ANCESTORS_MAX);
 }
 
 /** The entries that a node lacks of one group, and how many of their bytes it has received. */
@@ -96,6 +119,8 @@ export interface StandbyState {
   readonly primary?: readonly string[];
   /** One of them has just answered it. */
   readonly hearsPrimary?: boolean;
+  /** The primary has refused its login, so it may lack a change of the users. */
+  readonly isLockedOut?: boolean;
   readonly trouble: string | null;
 }
 
@@ -161,6 +186,7 @@ export const PLAN = record<Plan>({
   ids: field.list(text),
   retired: field.nullable(field.list(text)),
   heldAtMs: field.optional(number),
+  primary: field.optional(field.list(text)),
 });
 
 export const PROMOTION_REQUEST = field.union<PromotionRequest>(

@@ -24,7 +24,12 @@ export interface KeptGroup extends GroupSlots {
   readonly tables: readonly OfferedTable[];
 }
 
-export type TransferAnswer = Marked | Confirmed | CutAttempt | LogPiece | readonly KeptGroup[];
+/** The answer to STANDBY. */
+export interface Enrolled {
+  readonly isStored: boolean;
+}
+
+export type TransferAnswer = Enrolled | Marked | Confirmed | CutAttempt | LogPiece | readonly KeptGroup[];
 
 export function encodeAnswer(answer: TransferAnswer): Uint8Array {
   return encode(answer);

@@ -27,7 +27,7 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
   'it does not touch the records of an index': /^FT\.(DEL|EXPLAIN|EXPLAINCLI)$/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
   'a scene or a trial sends it':
-    /^(ACL|BACKUP|STANDBY|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG|WAIT|TIME|COMMAND )/,
+    /^(ACL|BACKUP|STANDBY|SUCCESSION|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG|WAIT|TIME|COMMAND )/,
 };
 
 function draw(seed: number, count: number): Request[] {

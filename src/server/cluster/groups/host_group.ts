@@ -35,6 +35,7 @@ import type { VectorMemory } from '../../options/vector_memory.ts';
 import type { Peers } from '../../peers/peers.ts';
 import type { DiskMonitor } from '../disk/disk_monitor.ts';
 import { upgradeRefusal } from '../routing/batch_frames.ts';
+import type { Fence } from '../routing/fence.ts';
 import { Router } from '../routing/router.ts';
 import type { RoutedReplica } from '../routing/router_job.ts';
 import type { GroupParts, HostedGroup } from './hosted_group.ts';
@@ -61,6 +62,7 @@ export interface SharedParts {
   readonly replayBudget: ReplayBudget;
   /** Apart from the admission of this node's clients, or two nodes could wait for each other. */
   readonly forwardedWrites: WriteAdmission;
+  readonly fence: Fence;
   readonly cursors: () => CursorMemory;
   readonly audienceOf: (message: Message) => Work<number>;
   readonly first: () => HostedGroup;
@@ -177,7 +179,7 @@ export function foundersOf(group: GroupId, { members }: NodeOptions): Configurat
 export function makeRouter(
   group: GroupId,
   replica: RoutedReplica,
-  { options, peers, forwardedWrites }: SharedParts,
+  { options, peers, forwardedWrites, fence }: SharedParts,
 ): Router {
   const { clock, random } = options;
   return new Router({
@@ -188,6 +190,7 @@ export function makeRouter(
     timeouts: options.timeouts ?? DEFAULT_TIMEOUTS,
     waitingMax: WAITING_MAX,
     forwardedWrites,
+    fence,
     send: (to, frame) => peers.send(to, frame),
     peerRevisionOf: (peer) => peers.peerRevisionOf(peer),
     earliestMember: () => peers.earliestMember(),

@@ -116,8 +116,19 @@ export class Router {
       done(batch.map(() => STOPPING));
       return;
     }
+    if (this.#options.fence?.isOpen === false && this.#isFenced(batch, done, reader, requester)) return;
     this.#unanswered++;
     this.#start(batch, done, reader, requester);
+  }
+
+  /** Apart from `route`, whose every call would otherwise allocate for the closure. */
+  #isFenced(
+    batch: RequestBatch,
+    done: Done,
+    reader: 'nearest' | 'leader',
+    requester: Requester | null,
+  ): boolean {
+    return this.#options.fence?.stops(batch, done, () => this.route(batch, done, reader, requester)) === true;
   }
 
   #start(batch: RequestBatch, done: Done, reader: 'nearest' | 'leader', requester: Requester | null): void {

@@ -26,6 +26,8 @@ export type RoutedReplica = Pick<
   keepsChangesOf?(request: Request): boolean;
 };
 
+import type { Fence } from './fence.ts';
+
 export interface RouterOptions {
   readonly group: GroupId;
   readonly replica: RoutedReplica;
@@ -36,6 +38,7 @@ export interface RouterOptions {
   readonly waitingMax: number;
   /** Admits the writes that peers forward, for all of the node's groups. */
   readonly forwardedWrites?: WriteAdmission;
+  readonly fence?: Fence;
   /** Returns false if the frame was certainly not sent. */
   readonly send: (to: NodeId, frame: PeerFrame) => boolean;
   /** See `Peers.peerRevisionOf`. */

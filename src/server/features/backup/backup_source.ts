@@ -28,6 +28,7 @@ import { directoryOf } from '../../cluster/groups/node_opening.ts';
 import type { ShardContext } from '../../cluster/shards/shard_context.ts';
 import { type NodeOptions, secretsOf } from '../../options/node_options.ts';
 import { endOf } from './history_source.ts';
+import type { OriginTables } from './origin_tables.ts';
 import { transferReply } from './transfer_reply.ts';
 
 /** The most backups open at once. Each one keeps tables on disk that compaction has already replaced. */
@@ -38,6 +39,8 @@ const UNSOUND = failureReply('unavailable', 'this node is being repaired: back u
 const NOT_OPEN = failureReply('unavailable', 'no backup is open on this connection');
 const TOO_MANY = failureReply('overloaded', `this node serves ${BACKUPS_MAX} backups at a time`);
 const MOVED = failureReply('unavailable', 'this node has no replica of a shard of the backup');
+/** The users here may have been deleted since. */
+const RETIRED = failureReply('unavailable', 'this cluster has retired: copy its successor, which ROLE names');
 
 type Done = (reply: Reply) => void;
 
@@ -56,6 +59,8 @@ interface Reader {
 }
 
 export class BackupSource {
+  /** Whether the cluster has retired, and its successor runs. */
+  hearsSuccessor: () => boolean = () => false;
   readonly #options: NodeOptions;
   readonly #shards: ShardContext;
   readonly #readers = new Map<ClientState, Reader>();
@@ -91,6 +96,21 @@ export class BackupSource {
         if (--left === 0) end(failure ?? this.#guarded(client, () => this.#opened(kept)));
       });
     }
+  }
+
+  /** Like `keep`, for all groups whose origin this node still has. */
+  keepOrigin(client: ClientState, origin: OriginTables): Reply {
+    this.close(client);
+    const keep = ({ backups }: Reader): Reply => {
+      const groups = origin.hold();
+      for (const { group, held } of groups) backups.set(shardOfGroup(group.group), { group, held });
+      const sound = groups.filter(({ group }) => refusalToServe(group) === null);
+      return transferReply(
+        this.#options,
+        sound.map(({ group, held, end }) => this.#offer(group, held, end)),
+      );
+    };
+    return this.#admit(client) ?? this.#guarded(client, keep);
   }
 
   /** Keeps the tables of a connection that has nothing to read just now. */
@@ -137,6 +157,7 @@ export class BackupSource {
 
   /** Opens a backup on the connection unless one is open. Returns why it cannot, or null. */
   #admit(client: ClientState): Reply | null {
+    if (this.hearsSuccessor()) return RETIRED;
     if (this.#readers.has(client)) return null;
     if (this.#readers.size >= BACKUPS_MAX) return TOO_MANY;
     this.#readers.set(client, { backups: new Map(), idle: null });
@@ -167,15 +188,19 @@ export class BackupSource {
   #hold(backup: Backup): KeptGroup {
     const { group } = backup;
     backup.held = group.store.holdTables();
-    const { flushedIndex: index } = backup.held;
-    const tables = backup.held.tables.map(
+    return this.#offer(group, backup.held, endOf(group));
+  }
+
+  #offer(group: HostedGroup, held: HeldTables, end: number): KeptGroup {
+    const { flushedIndex: index } = held;
+    const tables = held.tables.map(
       (table): OfferedTable => ({
         ...table,
         bytes: this.#withTable(group, table.number, ({ size }) => size),
       }),
     );
     const { mark } = this.#shards.first.store;
-    return { group: group.group, end: endOf(group), index, tables, ...(mark > 0 && { mark }) };
+    return { group: group.group, end, index, tables, ...(mark > 0 && { mark }) };
   }
 
   #opened(kept: readonly KeptGroup[]): Reply {

@@ -5,13 +5,13 @@
 
 import type { BackupState } from '../../../base/backup_state.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
-import { bytesOf, itemsOf } from '../../../kv/requests/division.ts';
 import { type RequestOf, SYSTEM_BUCKET } from '../../../kv/requests/request.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
 import { integerIn } from '../../../protocol/arguments.ts';
 import { errorReply, type Reply } from '../../../protocol/reply.ts';
 import { HISTORY_KEY, NO_MOMENT } from '../../../wire/backup/history_transfer.ts';
 import { routeAside } from '../../cluster/pipeline.ts';
+import { readSystemKey } from '../../cluster/system_keys.ts';
 import { transferReply } from './transfer_reply.ts';
 
 type Shards = Parameters<typeof routeAside>[0];
@@ -98,16 +98,6 @@ export class BackupStatus {
 export function hasContinuousBackup(shards: Pick<Shards, 'first'>): boolean {
   const stored = readSystemKey(shards, BACKUP_KEY);
   return typeof stored === 'string' && stored === readSystemKey(shards, HISTORY_KEY);
-}
-
-/** From this node's replica. Undefined while that cannot be read. */
-export function readSystemKey({ first }: Pick<Shards, 'first'>, key: string): string | null | undefined {
-  const { replica, stateMachine } = first;
-  if (replica.isStopped || replica.isInstalling || stateMachine.isUnreadable) return undefined;
-  const result = stateMachine.read({ type: 'get-revision', bucket: SYSTEM_BUCKET, key: utf8(key) }, 0);
-  if (result === 'due') return undefined;
-  const value = bytesOf(itemsOf(result)[1]);
-  return value === null ? null : fromUtf8(value);
 }
 
 function storing(value: string): RequestOf<'set'> {

@@ -3,6 +3,7 @@
  * tells the others. The cluster stores the names of the permanent ones, so that one is missed also after all nodes have restarted.
  */
 
+import { type Address, formatAddress, isLoopback, isWildcard, parseAddress } from '../../../base/address.ts';
 import {
   FOLLOWER_LIVES,
   FOLLOWER_USES,
@@ -12,16 +13,17 @@ import {
   type ShownFollower,
 } from '../../../base/follower_report.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import type { Connection } from '../../../io/network.ts';
 import { decodeBytes } from '../../../kv/requests/field_codecs.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
 import { integerIn, printable } from '../../../protocol/arguments.ts';
 import { errorReply, type Reply } from '../../../protocol/reply.ts';
 import { HISTORY_KEY, NO_MOMENT } from '../../../wire/backup/history_transfer.ts';
 import type { Shards } from '../../cluster/shards.ts';
+import { readSystemKey } from '../../cluster/system_keys.ts';
 import { SystemValue } from '../../cluster/system_value.ts';
 import { messageTypes } from '../../peers/node_messages.ts';
 import type { Services } from '../feature.ts';
-import { readSystemKey } from './backup_status.ts';
 import { transferReply } from './transfer_reply.ts';
 
 const MessageType = messageTypes({ FollowerReport: 54 });
@@ -32,8 +34,16 @@ const FOLLOWERS_MAX = 64;
 const CURRENT_MS = 3000;
 const SILENT_MS = 10_000;
 
-type Named = Pick<FollowerName, 'use' | 'name'>;
+type Named = Pick<FollowerName, 'use' | 'name'> & Partial<KnownStandby>;
 type Report = FollowerName & FollowerLag;
+
+/** A node of a standby that can prove its promotion. See `wire/backup/succession.ts`. */
+export interface KnownStandby {
+  readonly name: string;
+  readonly digest: string;
+  /** Where clients reach it. Null unless its user may run STANDBY. */
+  readonly address: string | null;
+}
 
 /** It exists once a follower that keeps its position has reported, and is null after the last one is forgotten. */
 interface Stored {
@@ -43,6 +53,7 @@ interface Stored {
 }
 
 export class FollowerStatus {
+  onStandbyHeard: (name: string) => void = () => {};
   readonly #parts: Pick<Services, 'shards' | 'bus' | 'peers'>;
   readonly #keepLog: () => void;
   /** By `idOf`, with the time of their arrival on the monotonic clock. */
@@ -94,8 +105,27 @@ export class FollowerStatus {
     if (report === null) return errorReply('a report has a use, a plain name, a life and a lag');
     this.#take(report);
     for (const peer of peers.linked()) bus.send(peer, [MessageType.FollowerReport, ...words]);
-    this.#remember(report);
+    this.#remember({ use: report.use, name: report.name }, report.life);
     return transferReply(shards.options, []);
+  }
+
+  /**
+   * @param words The standby's name, the digest of its id, and its address.
+   * @param trusted Its connection, if clients may be sent to that address.
+   */
+  enrol(words: readonly Uint8Array[], trusted: Connection | null): Reply {
+    const [name, digest, given] = words.map((word) => fromUtf8(word));
+    const parsed = parseAddress(given);
+    if (name !== plainName(name) || !/^[\da-f]{64}$/.test(digest) || !parsed.ok)
+      return errorReply('a standby has a plain name, a digest and an address');
+    const address = trusted && reachableAt(parsed.value, trusted);
+    const isStored = this.#remember({ use: 'standby', name, digest, address }, 'permanent');
+    return transferReply(this.#parts.shards.options, { isStored });
+  }
+
+  silentMsOf(standby: string): number {
+    const atMs = this.#reports.get(idOf({ use: 'standby', name: standby }))?.atMs ?? Number.NEGATIVE_INFINITY;
+    return this.#parts.shards.options.clock.monotonicMs() - atMs;
   }
 
   forget(word: Uint8Array, done: (reply: Reply) => void): void {
@@ -116,6 +146,7 @@ export class FollowerStatus {
     const id = idOf(report);
     if (this.#reports.has(id) || this.#isPermanent(id) || this.#reports.size < FOLLOWERS_MAX)
       this.#reports.set(id, { ...report, atMs });
+    if (report.use === 'standby') this.onStandbyHeard(report.name);
   }
 
   /** Drops the reports of the followers that nobody misses. Returns the time. */
@@ -134,25 +165,28 @@ export class FollowerStatus {
     return this.#permanent.some((one) => idOf(one) === id);
   }
 
-  /** After a failure, the next report tries again. */
-  #remember({ use, name, life }: Report): void {
+  /** Returns true if nothing is left to store. After a failure, the next report tries again. */
+  #remember(named: Named, life: Report['life']): boolean {
     const { shards } = this.#parts;
     const history = readSystemKey(shards, HISTORY_KEY);
-    if (life === 'temporary' || this.#isStoring || !history || isRetired(shards)) return;
+    if (life === 'temporary' || isRetired(shards)) return true;
+    if (this.#isStoring || !history) return false;
     const edit = (stored: Stored | null): Stored | string => {
-      const permanent = stored?.permanent ?? [];
-      const isNew = life === 'permanent' && !permanent.some((one) => idOf(one) === idOf({ use, name }));
-      if (isNew && permanent.length < FOLLOWERS_MAX)
-        return { history, permanent: [...permanent, { use, name }] };
-      return stored === null ? { history, permanent } : 'nothing is to be stored';
+      const old = stored?.permanent ?? [];
+      const at = old.findIndex((one) => idOf(one) === idOf(named));
+      const isNew = at < 0 && life === 'permanent' && old.length < FOLLOWERS_MAX;
+      const permanent = isNew ? [...old, named] : at < 0 ? old : old.with(at, { ...old[at], ...named });
+      const isSame = stored !== null && JSON.stringify(permanent) === JSON.stringify(old);
+      return isSame ? 'nothing is to be stored' : { history, permanent };
     };
-    if (typeof edit(storedFollowers(shards) ?? null) === 'string') return;
+    if (typeof edit(storedFollowers(shards) ?? null) === 'string') return true;
     this.#isStoring = true;
     this.#value.confirm(() =>
       this.#change(edit, () => {
         this.#isStoring = false;
       }),
     );
+    return false;
   }
 
   /** @param edit Returns the new value, or why there is none. */
@@ -171,6 +205,23 @@ export class FollowerStatus {
 export function storedFollowers(shards: Pick<Shards, 'first'>): Stored | null | undefined {
   const text = readSystemKey(shards, FOLLOWERS_KEY);
   return typeof text === 'string' ? parseStored(text, readSystemKey(shards, HISTORY_KEY)) : text;
+}
+
+/** Likewise. */
+export function storedStandbys(shards: Pick<Shards, 'first'>): KnownStandby[] | undefined {
+  const stored = storedFollowers(shards);
+  if (stored === undefined) return undefined;
+  return (stored?.permanent ?? []).flatMap(({ name, digest, address = null }) =>
+    digest === undefined ? [] : { name, digest, address },
+  );
+}
+
+/** A server that listens on all addresses does not know its own. Null if only its own machine reaches it. */
+function reachableAt({ host, port }: Address, { remote, isForeign }: Connection): string | null {
+  if (isLoopback(host) && isForeign === true) return null;
+  if (!isWildcard(host)) return formatAddress({ host, port });
+  const seen = parseAddress(remote);
+  return seen.ok ? formatAddress({ host: seen.value.host, port }) : null;
 }
 
 /** A cluster that has retired in favour of its standby misses nobody. */

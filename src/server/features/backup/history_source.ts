@@ -27,13 +27,14 @@ import {
   ORIGIN_KEY,
   packEntries,
 } from '../../../wire/backup/history_transfer.ts';
-import { PROMOTION_KEY, type Promotion } from '../../../wire/backup/promotion.ts';
+import { ancestorsOf, type Promotion } from '../../../wire/backup/promotion.ts';
 import { OTHER_HISTORY } from '../../../wire/backup/table_transfer.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
-import type { ShardContext } from '../../cluster/shards/shard_context.ts';
+import type { Shards } from '../../cluster/shards.ts';
+import { readPromotion, readSystemKey } from '../../cluster/system_keys.ts';
 import { secretsOf } from '../../options/node_options.ts';
-import { hasContinuousBackup, readSystemKey } from './backup_status.ts';
+import { hasContinuousBackup } from './backup_status.ts';
 import { storedFollowers } from './follower_status.ts';
 import { transferReply } from './transfer_reply.ts';
 
@@ -51,7 +52,7 @@ interface MarkedReplica extends MarkedEntry {
 }
 
 export class HistorySource {
-  readonly #shards: ShardContext;
+  readonly #shards: Shards;
   /** What each connection's last MARK has answered. */
   readonly #marks = new Map<ClientState, readonly MarkedEntry[]>();
   /** The groups whose commits are put off, and the timer that ends that. */
@@ -63,13 +64,18 @@ export class HistorySource {
   /** Null unless this cluster began as a standby. */
   #promotion: Promotion | null = null;
 
-  constructor(shards: ShardContext) {
+  constructor(shards: Shards) {
     this.#shards = shards;
     shards.options.clock.later(() => this.#keepLogIfAwaited(shards.first.log.lastIndex));
   }
 
   onReport(): void {
     this.#keepLog(KEEP_LOG_MS.continuous);
+  }
+
+  /** The followers of the predecessor need the log from its start. */
+  onOrigin(forMs: number): void {
+    this.#keepLog(forMs);
   }
 
   /** @param args For how many milliseconds to put off the commits of later entries, unless CONFIRM comes first. */
@@ -82,8 +88,13 @@ export class HistorySource {
     const history = this.#history();
     if (history === null && first.replica.isLeader) this.#nameHistory();
     const { retirement } = first.stateMachine.state;
-    this.#promotion ??= JSON.parse(readSystemKey(this.#shards, PROMOTION_KEY) ?? 'null');
-    const plan = this.#promotion?.plan;
+    this.#promotion ??= readPromotion(this.#shards);
+    const ancestors = ancestorsOf(this.#promotion).map(({ history, timeMs, isPlanned }) => ({
+      history,
+      timeMs,
+      isPlanned,
+    }));
+    const { standbys } = this.#shards;
     return transferReply(options, {
       node: options.id,
       history,
@@ -95,7 +106,8 @@ export class HistorySource {
       led,
       takesCuts: true,
       ...(retirement?.isServing === true && { successor: retirement.successor }),
-      ...(plan?.retired && { predecessor: plan.history }),
+      ...(ancestors.length > 0 && { ancestors }),
+      ...(standbys.length > 0 && { standbys }),
     });
   }
 

@@ -1,6 +1,6 @@
 /** Sends this node's tables and log to backups and to followers, and shows how far each is behind. */
 
-import { fromUtf8 } from '../../../codec/bytes.ts';
+import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { integerIn } from '../../../protocol/arguments.ts';
 import { ANY, family } from '../../../protocol/definition.ts';
 import { ADMIN, task } from '../../../protocol/node_commands.ts';
@@ -12,14 +12,16 @@ import { FollowerStatus } from './follower_status.ts';
 import { HistorySource } from './history_source.ts';
 import { lagFields, lagMetrics } from './lag_figures.ts';
 import { NearCut } from './near_cut.ts';
+import { ORIGIN_KEPT_MS, OriginTables } from './origin_tables.ts';
 import { forReadersOfAll } from './transfer_reply.ts';
 
 const UNGUARDED = feature({
-  needs: ['options', 'shards', 'bus', 'peers'],
-  start({ options, shards, bus, peers }) {
+  needs: ['options', 'shards', 'bus', 'peers', 'disk', 'commands'],
+  start({ options, shards, bus, peers, disk }) {
     const history = new HistorySource(shards);
     return {
       backups: new BackupSource(options, shards),
+      origin: new OriginTables(shards, options.clock, () => disk.reserve.level === 'short'),
       history,
       cuts: new NearCut(options, bus, history),
       status: new BackupStatus(shards),
@@ -30,7 +32,7 @@ const UNGUARDED = feature({
     BACKUP: {
       group: 'server',
       help: [
-        'FORGET|MARK|CONFIRM|CUT|LOG|KEEP|HOLD|READ|HASH|REPORT|FOLLOWS [argument...]',
+        'FORGET|MARK|CONFIRM|CUT|LOG|KEEP|ORIGIN|HOLD|READ|HASH|REPORT|FOLLOWS|STANDBY [argument...]',
         'FORGET ends the warnings about a continuous backup that was stopped for good, or with a name those about a standby or a change stream. The others serve those programs',
       ],
       ...family('admin', {
@@ -40,6 +42,8 @@ const UNGUARDED = feature({
         MARK: task('backup|mark', { ...ADMIN, isDirect: true }, 1),
         REPORT: task('backup|report', { ...ADMIN, isDirect: true }, 0, 1),
         FOLLOWS: task('backup|follows', { ...ADMIN, isDirect: true }, 4, 5),
+        STANDBY: task('backup|standby', { ...ADMIN, isDirect: true }, 3),
+        ORIGIN: task('backup|origin', { ...ADMIN, users: 'current', isDirect: true }, 1),
         CONFIRM: task('backup|confirm', { ...ADMIN, isDirect: true }),
         CUT: task('backup|cut', { ...ADMIN, isDirect: true }, 1, ANY),
         LOG: task('backup|log', { ...ADMIN, isDirect: true }, 4),
@@ -59,6 +63,13 @@ const UNGUARDED = feature({
       done(reply);
     },
     'backup|follows': (args, _client, { followers }, done) => done(followers.report(args)),
+    'backup|standby': (args, client, { followers, commands }, done) => {
+      const standby = commands.find(utf8('standby'));
+      const mayPromote = standby !== null && client.rights?.mayRun(standby) === true;
+      done(followers.enrol(args, mayPromote ? client.connection : null));
+    },
+    'backup|origin': ([name], client, { backups, history, origin }, done) =>
+      done(history.refusalOf(name) ?? backups.keepOrigin(client, origin)),
     'backup|forget': ([name], _client, { status, followers }, done) =>
       name === undefined ? status.forget(done) : followers.forget(name, done),
     'backup|confirm': (_none, client, { history }, done) => history.confirm(client, done),
@@ -94,12 +105,18 @@ const UNGUARDED = feature({
     return { backups: backups.size, backupState: state, backupAgeMs: ageMs, ...lags };
   },
   on: {
-    group: ({ history }, hosted) => history.onGroup(hosted),
+    group: ({ history, origin }, hosted) => {
+      if (origin.onGroup(hosted)) history.onOrigin(ORIGIN_KEPT_MS);
+      history.onGroup(hosted);
+    },
     clientGone: ({ backups, history }, client) => {
       backups.close(client);
       history.onClientGone(client);
     },
-    stopping: ({ backups }) => backups.stop(),
+    stopping: ({ backups, origin }) => {
+      backups.stop();
+      origin.stop();
+    },
     stop: ({ history }) => history.stop(),
   },
 });

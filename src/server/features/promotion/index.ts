@@ -1,17 +1,25 @@
-/** Serves `envelopedb promote`. A standby passes its requests to the loop that follows, and a primary answers them here. */
+/**
+ * Serves `envelopedb promote`: a standby passes its requests to the loop that follows, and a primary answers them here. It also
+ * lets a primary and its successor find each other.
+ */
 
 import { decode, encode } from '@msgpack/msgpack';
 import { EnvelopeError, type Outcome, toError } from '../../../base/errors.ts';
 import { fromUtf8 } from '../../../codec/bytes.ts';
-import { ADMIN, task } from '../../../protocol/node_commands.ts';
+import { isWord } from '../../../protocol/arguments.ts';
+import { ADMIN, PLAIN, task } from '../../../protocol/node_commands.ts';
 import { codedReply, errorReply, failureReply, replyOf } from '../../../protocol/reply.ts';
 import { isSentinelChannel } from '../../../protocol/sentinel_command.ts';
 import { PROMOTION_REQUEST, type PromotionRequest } from '../../../wire/backup/promotion.ts';
+import { SUCCESSION_WORDS_MAX, SuccessionAnswer } from '../../../wire/backup/succession.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { secretsOf } from '../../options/node_options.ts';
+import { BACKUP } from '../backup/index.ts';
 import { BLOCKING } from '../blocking/index.ts';
 import { feature } from '../feature.ts';
 import { Primary } from './primary.ts';
+import { StandbyWatch } from './standby_watch.ts';
+import { Successor } from './successor.ts';
 
 const FORBIDDEN = codedReply(
   'NOPERM',
@@ -19,17 +27,35 @@ const FORBIDDEN = codedReply(
 );
 
 export const PROMOTION = feature({
-  needs: ['options', 'shards', 'clients'],
-  uses: [BLOCKING],
-  start: ({ shards }) => ({ primary: new Primary(shards) }),
+  needs: ['options', 'shards', 'clients', 'bus', 'peers'],
+  uses: [BLOCKING, BACKUP],
+  start({ shards, bus, peers, followers, backups }) {
+    const primary = new Primary(shards);
+    const watch = new StandbyWatch({ shards, bus, peers, primary, followers });
+    backups.hearsSuccessor = () => watch.hearsSuccessor;
+    return { primary, watch, successor: new Successor(shards) };
+  },
   commands: {
     STANDBY: {
       group: 'replication',
       help: ['digest request', 'Serves envelopedb promote'],
       ...task('standby', { ...ADMIN, users: 'known', isDirect: true }, 2),
     },
+    SUCCESSION: {
+      group: 'replication',
+      help: ['ASK|TELL word [word...]', 'Tells a primary that its standby was promoted'],
+      ...task('succession', { ...PLAIN, isDirect: true }, 2, 1 + SUCCESSION_WORDS_MAX),
+    },
   },
   tasks: {
+    succession([verb, ...args], _client, { options, watch, successor }, done) {
+      const words = args.map((word) => fromUtf8(word));
+      const say = (text: string): void => done({ type: 'simple', text });
+      if (isWord(verb, 'TELL')) say(watch.onTold(words));
+      else if (!isWord(verb, 'ASK')) done(errorReply('syntax error'));
+      else if (words.some((word) => options.standby?.isFollowingAs?.(word))) say(SuccessionAnswer.Following);
+      else say(successor.answer(words));
+    },
     standby([digest, bytes], client, { options, primary }, done) {
       const { sha256 } = secretsOf(options);
       const reply = (outcome: Outcome<unknown>): void => {
@@ -62,11 +88,19 @@ export const PROMOTION = feature({
     group: ({ primary, options }, hosted) => {
       if (options.standby === undefined) primary.onGroup(hosted);
     },
-    retirement({ blocked, clients }) {
+    systemChange: ({ options, watch, successor }) =>
+      options.clock.later(() => {
+        watch.review();
+        successor.review();
+      }),
+    retirement({ blocked, clients, watch }) {
+      watch.onRetirement();
       blocked.onRetired();
       for (const client of clients.listed) if (awaitsNews(client)) clients.kill(client);
     },
-    stop: ({ primary }) => primary.stop(),
+    stop: ({ primary, watch, successor }) => {
+      for (const part of [primary, watch, successor]) part.stop();
+    },
   },
 });
 

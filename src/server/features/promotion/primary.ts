@@ -1,25 +1,22 @@
 /** A primary's part in a planned switch: it proves that a standby follows it, retires, and says so to those who wait. */
 
 import { EnvelopeError, type Outcome } from '../../../base/errors.ts';
-import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import { isInFavourOf, type Retirement } from '../../../base/retirement.ts';
+import { utf8 } from '../../../codec/bytes.ts';
 import { SLOTS } from '../../../codec/slots.ts';
 import { RETIRED_FILE } from '../../../directory/paths.ts';
 import { replaceFile } from '../../../io/replace_file.ts';
-import { bytesOf, countOf, itemsOf } from '../../../kv/requests/division.ts';
+import { countOf, itemsOf } from '../../../kv/requests/division.ts';
 import { type RequestOf, SYSTEM_BUCKET } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { HISTORY_KEY } from '../../../wire/backup/history_transfer.ts';
-import {
-  PROBE_KEY,
-  PROMOTION_KEY,
-  type PrimaryState,
-  type PromotionRequest,
-} from '../../../wire/backup/promotion.ts';
+import { PROBE_KEY, type PrimaryState, type PromotionRequest } from '../../../wire/backup/promotion.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import { routeAside } from '../../cluster/pipeline.ts';
 import type { Shard } from '../../cluster/shards/shard.ts';
 import { call, type Task } from '../../cluster/shards/shard_calls.ts';
 import type { Shards } from '../../cluster/shards.ts';
+import { readPromotion, readSystemKey } from '../../cluster/system_keys.ts';
 
 export class Primary {
   readonly #shards: Shards;
@@ -45,17 +42,21 @@ export class Primary {
   }
 
   onGroup({ stateMachine }: HostedGroup): void {
+    stateMachine.onRetirement = () => this.onRetirement(this.retirement ?? stateMachine.state.retirement);
+    if (stateMachine.state.retirement !== undefined) stateMachine.onRetirement();
+  }
+
+  onRetirement(retirement: Retirement | undefined): void {
     const shards = this.#shards;
-    const review = (): void => {
+    const known = shards.retirement;
+    // The node may have heard from the successor before its replicas.
+    if (retirement === undefined || (known?.isServing && isInFavourOf(known, retirement.ids))) return;
+    shards.retirement = retirement;
+    shards.options.clock.later(() => {
       if (this.#isStopped || shards.retirement === null) return;
       shards.onRetirement();
-      if (shards.retirement.isServing) this.#note();
-    };
-    stateMachine.onRetirement = () => {
-      shards.retirement = this.retirement ?? stateMachine.state.retirement ?? shards.retirement;
-      shards.options.clock.later(review);
-    };
-    if (stateMachine.state.retirement !== undefined) stateMachine.onRetirement();
+      if (shards.retirement.isServing) this.#note(shards.retirement);
+    });
   }
 
   stop(): void {
@@ -78,21 +79,16 @@ export class Primary {
 
   /** From this node's replica, since a node that was promoted before the others has no leader. */
   #state(): Outcome<PrimaryState> {
-    const { options, peers, first } = this.#shards;
-    const { replica, stateMachine } = first;
-    if (replica.isStopped || replica.isInstalling || stateMachine.isUnreadable)
+    const { options, peers } = this.#shards;
+    const history = readSystemKey(this.#shards, HISTORY_KEY);
+    if (history === undefined)
       return { ok: false, error: new EnvelopeError('CONNECTION', 'this node is stopping, or being rebuilt') };
-    const [history, promotion] = [HISTORY_KEY, PROMOTION_KEY].map((name) => {
-      const result = stateMachine.read({ type: 'get-revision', bucket: SYSTEM_BUCKET, key: utf8(name) }, 0);
-      const value = result === 'due' ? null : bytesOf(itemsOf(result)[1]);
-      return value && fromUtf8(value);
-    });
     const value: PrimaryState = {
       role: 'primary',
       address: options.members.length === 0 ? peers.address : null,
       history,
       retirement: this.retirement,
-      promotion: promotion === null ? null : JSON.parse(promotion),
+      promotion: readPromotion(this.#shards),
     };
     return { ok: true, value };
   }
@@ -121,11 +117,11 @@ export class Primary {
   }
 
   /** Lets the node become a standby at its next start, without a word from the operator. */
-  #note(): void {
+  #note(retirement: Retirement): void {
     const { disk, directory, logger } = this.#shards.options;
     if (this.#hasNoted) return;
     this.#hasNoted = true;
-    const successor = this.retirement?.successor.join() ?? '';
+    const successor = retirement.successor.join();
     logger.log('warn', 'retired', { successor });
     // After a failure the node only needs `--set-aside`.
     replaceFile(disk, directory, RETIRED_FILE, utf8(`${successor}\n`), () => {});

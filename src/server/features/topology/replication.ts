@@ -94,7 +94,9 @@ function masterOf({ standby, retirement }: TopologyParts['shards']): Master | nu
     return address.ok ? address.value : { host: source, port: 0 };
   };
   if (standby === null)
-    return retirement && { ...place(retirement.successor[0]), state: 'connect', lagMs: null, offset: 0n };
+    return (
+      retirement && { ...place(retirement.successor[0] ?? ''), state: 'connect', lagMs: null, offset: 0n }
+    );
   const { source, lagMs, trouble, progress } = standby.following.status();
   const state = trouble !== null ? 'connect' : progress !== null ? 'sync' : 'connected';
   return { ...place(source), state, lagMs, offset: standby.offset };

@@ -49,7 +49,7 @@ const REMOVED = 'this node is not a member of its cluster any more, and serves n
 const UNREADABLE = 'the users in the copy of this standby cannot be read, so it serves nobody';
 const REFUSED = `this node is refused by its cluster, which needs a login: ${PROOF_ADVICE}`;
 /**
- * These show only that the node runs, or set what the connection's next commands mean. Those may find the node serving, and must
+ * These need no login, show only that the node runs, or set what the connection's next commands mean. Those may find the node serving, and must
  * not run in the wrong bucket or outside their transaction.
  */
 const FOR_ANYBODY: ReadonlySet<string> = new Set([
@@ -64,6 +64,7 @@ const FOR_ANYBODY: ReadonlySet<string> = new Set([
   'reset',
   'client|setname',
   'client|setinfo',
+  'succession',
 ]);
 
 export class Users {

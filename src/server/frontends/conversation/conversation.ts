@@ -265,7 +265,8 @@ export class Conversation {
     const closed = this.parts.users.areKnown ? null : this.parts.users.refusalOf(used[0]);
     if (closed !== null) return failureReply('unavailable', closed);
     if (client.parting !== null && FOLLOWING.has(used[0]?.name)) return null;
-    if (client.rights === null) return ['auth', 'hello', 'quit'].includes(used[0].name) ? null : NO_AUTH;
+    if (client.rights === null)
+      return ['auth', 'hello', 'quit', 'succession'].includes(used[0].name) ? null : NO_AUTH;
     const denial = client.rights.check(command, used);
     if (denial === null) {
       const { standby, retirement } = this.parts.shards;

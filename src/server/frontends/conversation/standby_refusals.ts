@@ -1,5 +1,6 @@
 /** The commands that a standby refuses before they start, so that they also fail a MULTI and never wait. */
 
+import { askPrimaryMessage } from '../../../base/retirement.ts';
 import { nameOf } from '../../../kv/records/key_name.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
@@ -18,7 +19,7 @@ const OF_PRIMARY = /^((backup|sentinel)(\|.*)?|merge|flush|wait|waitaof|traffic\
 const LIBRARY_PREFIX = '__';
 const NO_OWN_EVENTS = errorReply('a standby sends keyspace events only at its first port');
 /** With these, an operator finds out why the standby is locked out, or promotes it. */
-const WHEN_LOCKED_OUT = /^(auth|hello|info|role|standby|client\|set(name|info))$/;
+const WHEN_LOCKED_OUT = /^(auth|hello|info|role|standby|succession|client\|set(name|info))$/;
 
 export function refusalOnStandby(
   standby: Standby,
@@ -31,7 +32,8 @@ export function refusalOnStandby(
   if (command.verb !== 'task' && command.verb !== 'node') return null;
   const { name, args } = command;
   if (CHANGING.test(name)) return plainAnswer(READ_ONLY);
-  if (OF_PRIMARY.test(name)) return errorReply(`a standby does not serve '${name}': ask the primary`);
+  if (OF_PRIMARY.test(name))
+    return errorReply(askPrimaryMessage(name, standby.following.status().primary ?? []));
   // The events there are those of the terms that the node has led.
   if (client.share !== null && /^p?subscribe$/.test(name)) return NO_OWN_EVENTS;
   return awaitsMessages(name, args) ? plainAnswer(NO_MESSAGES) : null;

@@ -1,0 +1,21 @@
+/**
+ * How a primary learns that its standby was promoted, without a login that either side may have lost by then.
+ *
+ * Each node of a standby has a secret id, and gives the primary only its **digest**. Nobody says the id before the promotion. So
+ * whoever knows it proves the promotion, and nothing else is taken from them. All answers are simple strings.
+ *
+ * - `SUCCESSION TELL id...`, from the successor. It answers `RETIRED`, or `UNKNOWN`.
+ * - `SUCCESSION ASK digest...`, from the primary. It answers the ids of the promoted nodes, `FOLLOWING`, or `UNKNOWN`.
+ */
+
+import { utf8 } from '../../codec/bytes.ts';
+import type { Secrets } from '../../io/secrets.ts';
+
+export const SuccessionAnswer = { Retired: 'RETIRED', Following: 'FOLLOWING', Unknown: 'UNKNOWN' } as const;
+
+/** Enough for the nodes of all promotions that a cluster remembers. */
+export const SUCCESSION_WORDS_MAX = 256;
+
+export function digestOfId(secrets: Pick<Secrets, 'sha256'>, id: string): string {
+  return secrets.sha256(utf8(`standby ${id}`));
+}

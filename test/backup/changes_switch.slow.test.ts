@@ -1,0 +1,107 @@
+/** A change stream goes on with a promoted standby. */
+import { describe, expect, it } from 'vitest';
+import type { Switch } from '../../src/backup/changes/change_stream.ts';
+import type { KeyEvent } from '../../src/backup/changes/event.ts';
+import { ByteClient, ChangesRig, EventCopy } from './changes_rig.ts';
+import { A, B, LOST, primary } from './standby_load.ts';
+import { StandbyRig } from './standby_rig.ts';
+
+const MEMBERS = Array.from({ length: 600 }, (_none, at) => `member${at}`).join(' ');
+
+function started(nodes: number) {
+  const rig = primary(nodes);
+  rig
+    .client()
+    .pipeline(`SADD large ${MEMBERS}`, `SADD same ${MEMBERS}`, 'RPUSH list a b', 'SET timed x EX 999');
+  const standby = new StandbyRig(rig, nodes === 1 ? 'server' : nodes).startAll().catchUp();
+  rig.run(2500);
+  const changes = new ChangesRig(rig).start({ start: 'snapshot' });
+  changes.take();
+  const expectEqual = (): void => {
+    const copy = new EventCopy();
+    copy.apply(changes.events);
+    expect(copy.dump()).toEqual(new ByteClient(rig, 'standby1').dump());
+  };
+  return { rig, standby, changes, expectEqual };
+}
+
+const summary = ({ op, cause, key, after }: KeyEvent) =>
+  `${op} ${cause} ${Buffer.from(key)} ${Buffer.from(after ?? [])}`.trim();
+
+describe('a change stream', () => {
+  it('has every write before and after a planned switch, also if it was down meanwhile', () => {
+    const { rig, standby, changes, expectEqual } = started(3);
+    changes.crash();
+    rig.client().pipeline(`INCR ${A}`, `INCR ${A}`);
+    standby.promote();
+    standby.client().pipeline(`INCR ${A}`, `INCR ${A}`, `DEL ${B}`, 'FLUSH');
+    rig.run(30_000);
+    expect(
+      (changes.start().take() as KeyEvent[])
+        .filter(({ cause }) => cause !== 'snapshot')
+        .map(summary)
+        .sort(),
+    ).toEqual([`delete write ${B}`, ...[1, 2, 3, 4].map((value) => `update write ${A} ${value}`)]);
+    expectEqual();
+    // It finds the successor from its directory.
+    for (const { id } of rig.machines) rig.kill(id);
+    changes.run(changes.stream.checkpoint());
+    changes.crash();
+    standby.client().ask(`INCR ${A}`);
+    expect((changes.start().take() as KeyEvent[]).map(summary)).toEqual([`update write ${A} 5`]);
+  });
+
+  it.each([false, true])('takes back the writes that a disaster has lost (crashes: %s)', (crashes) => {
+    const { rig, standby, changes, expectEqual } = started(1);
+    rig.network.block('standby1', 'node1');
+    rig.operate('SHARD SPLIT INTO 4');
+    rig
+      .client()
+      .pipeline(
+        'SET ghost x',
+        `SET ${A} lost`,
+        `DEL ${B}`,
+        'SREM large member7',
+        'PERSIST timed',
+        'LPOP list',
+      );
+    changes.take();
+    rig.crash(1);
+    standby.promote(LOST);
+    standby.client().pipeline('RPUSH list c', 'SADD large new');
+    if (crashes)
+      for (
+        let steps = 1;
+        changes.stream.follower.moment?.isOrigin !== true || changes.stream.isInSnapshot;
+        steps++
+      ) {
+        for (
+          let left = steps;
+          left > 0 && (changes.step() !== 'switch' || changes.stream.isInSnapshot);
+          left--
+        )
+          if (left % 2 === 0) changes.run(changes.stream.checkpoint());
+        changes.crash();
+        changes.start();
+      }
+    const repaired = (changes.take() as KeyEvent[]).filter(({ cause }) => cause === 'switch');
+    expect([...new Set(repaired.map(({ key }) => `${Buffer.from(key)}`))].sort()).toEqual(
+      [A, B, 'ghost', 'large', 'list', 'timed'].sort(),
+    );
+    expectEqual();
+  });
+
+  it('ends equal to a successor that has lost its origin', () => {
+    const { rig, standby, changes, expectEqual } = started(1);
+    changes.crash();
+    standby.promote();
+    standby.client().pipeline(`INCR ${A}`, `INCR ${A}`, 'DEL large');
+    standby.crash(standby.machines[0]);
+    standby.startAll();
+    rig.run(2000);
+    const switches: Switch[] = [];
+    changes.start({ onSwitch: (done) => switches.push(done) }).take();
+    expect(switches).toMatchObject([{ keys: 2, isFromOrigin: false }]);
+    expectEqual();
+  });
+});
