@@ -21,7 +21,7 @@ export function loneFrontends(later: (task: () => void) => void, router: object,
     store: { flushedIndex: 0, ...store },
     replica: { leader: 1, raft: { id: 1, configuration: { members: [], lastId: 0 } } },
     hardState: { initial: {} },
-    stateMachine: { read: () => ({ type: 'nothing' }) },
+    stateMachine: { state: {}, read: () => ({ type: 'nothing' }) },
   };
   const clock = { monotonicMs: () => 0, wallMs: () => 0, later };
   const bus = { on() {}, answer() {} };
