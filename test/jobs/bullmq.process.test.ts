@@ -36,7 +36,7 @@ describe.each(SHARD_COUNTS)('BullMQ with %i shards', (shards) => {
     env: { NODE_PATH: libraries },
   });
 
-  if (IS_LONG || shards > 1)
+  if (IS_LONG)
     it('runs each job once through the proxy, while nodes are killed', async () => {
       const work = (url: string) => command('work', 'proxied', url);
       await expectEachJobOnce('BullMQ', cluster(), 1000, (url) => command('produce', 'proxied', url), [work]);

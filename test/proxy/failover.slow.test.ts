@@ -1,11 +1,12 @@
 /** A client of the proxy keeps its connection and its state whichever node fails, and each command takes effect once. */
 import { describe, expect, it } from 'vitest';
+import { IS_LONG } from '../long.ts';
 import { CASES, failOver, kill, leaderOf } from '../server/failover_cases.ts';
 import { keyIn, type ShardClient } from '../shards/rig.ts';
 import { ProxyRig } from './rig.ts';
 
 describe.each(Object.keys(CASES))('%s', (name) => {
-  it.each([1, 2])('survives the death of the leader, with %i shards', (shards) => {
+  it.each(IS_LONG ? [1, 2] : [2])('survives the death of the leader, with %i shards', (shards) => {
     const rig = new ProxyRig(shards);
     const client = rig.application();
     failOver(
@@ -62,7 +63,7 @@ it('keeps the login, the bucket, the protocol and the scripts through the restar
   expect(rig.client().pipeline('GET app:k', 'SELECT 3', 'GET app:k')).toEqual([null, 'OK', 'v']);
 });
 
-it.each([1, 2])('keeps WATCH through the restart of every node, with %i shards', (shards) => {
+it.each(IS_LONG ? [1, 2] : [2])('keeps WATCH through the restart of every node, with %i shards', (shards) => {
   const rig = new ProxyRig(shards);
   const [calm, disturbed] = [rig.application(), rig.application()];
   const [a, b] = [keyIn(0, 2), keyIn(1, 2)];

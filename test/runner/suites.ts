@@ -46,8 +46,8 @@ const TABLE = {
     paths: ['src/', 'entry/', 'test/fixtures/', 'README.md'],
     smoke: tests('process/commands process/earlier_stores process/kill process/rolling_restart'),
     release: tests(`
-      io/object_store.process level/exit.process process/operation_counts.alone process/pause
-      process/shard_bank process/redis_tools`),
+      io/object_store.process level/exit.process process/defects process/documents_survive
+      process/operation_counts.alone process/pause process/rebuild process/redis_tools process/shard_bank`),
   },
   upgrade: {
     paths: [...sources('base backup proxy wire'), ...DATA, ...STORAGE, ...CONSENSUS],
@@ -82,10 +82,10 @@ const TABLE = {
     smoke: tests('process/backup.tools'),
     release: tests(`
       process/can_stop.tools process/cluster_command.tools process/console.tools process/discovery.tools
-      process/history.tools process/join_waits.tools process/live_backup.tools process/manual.tools
-      process/monitoring.tools process/readdress.tools process/restore_targets.tools
-      process/shard_backup.tools process/shard_tools.tools process/stop_during_start.tools
-      process/undo.tools`),
+      process/follower_bucket.tools process/history.tools process/join_anew.tools process/join_waits.tools
+      process/live_backup.tools process/manual.tools process/monitoring.tools process/readdress.tools
+      process/restore_targets.tools process/shard_backup.tools process/shard_tools.tools
+      process/stop_during_start.tools process/undo.tools`),
   },
   exchange: {
     paths: [
@@ -97,16 +97,18 @@ const TABLE = {
     ],
     smoke: tests('exchange/rdb exchange/restored_records'),
     release: tests(`
-      jobs/migration.exchange jobs/move_under_load.exchange process/dump_restore.exchange
-      process/exchange.exchange process/move.exchange process/move_files.exchange
-      process/move_large_keys.exchange process/move_safety.exchange process/rdb_servers.exchange`),
+      exchange/restore jobs/migration.exchange jobs/move_under_load.exchange process/dump_restore.exchange
+      process/exchange.exchange process/from_redis.exchange process/json_documents.exchange
+      process/move.exchange process/move_files.exchange process/move_large_keys.exchange
+      process/move_safety.exchange process/rdb_servers.exchange`),
   },
   cluster: {
     paths: [...sources('io/node'), ...STORAGE, ...CONSENSUS],
     smoke: tests('process/lost_founder.cluster'),
     release: tests(`
-      process/idle_space.cluster process/node_versions.cluster process/security.cluster process/sick_disk.cluster.alone
-      process/small_disk.cluster process/two_openers.cluster`),
+      process/idle_space.cluster process/node_versions.cluster process/peer_proofs.cluster
+      process/security.cluster process/sick_disk.cluster.alone process/small_disk.cluster
+      process/two_openers.cluster process/wildcard.cluster process/without_webassembly.cluster`),
   },
   limits: {
     paths: [...sources('script server'), ...DATA, 'test/process/clients/long_pipeline.py'],
@@ -125,13 +127,14 @@ const TABLE = {
   web: {
     paths: [...sources('server/admin display/page'), 'web/'],
     smoke: tests('web/calls'),
-    release: tests('web/browser.alone'),
+    release: tests(`
+      web/backup_health.alone web/browser.alone`),
   },
   playground: {
     paths: [...sources('display/page'), 'sim/', ...pages('playground')],
     smoke: tests('playground/link'),
     release: tests(`
-      playground/browser playground/stories`),
+      playground/browser playground/session playground/stories playground/storms playground/typing`),
   },
   lab: {
     paths: [
@@ -146,34 +149,41 @@ const TABLE = {
     smoke: tests('sim/lab/run_lab'),
     release: tests(`
       package/lab_pages.lab package/process_pages.lab sim/lab/behaviour.isolated sim/lab/commands.isolated
-      sim/lab/postgres.isolated sim/lab/processes.isolated sim/lab/shrink_command.isolated`),
+      sim/lab/guard.isolated sim/lab/imports.isolated sim/lab/overlay_disk.isolated
+      sim/lab/postgres.isolated sim/lab/processes.isolated sim/lab/service_examples.isolated
+      sim/lab/shrink_command.isolated`),
   },
   vector: {
     paths: [...sources('vector kv lsm kinds/vector_set kinds/search'), ...pages('vectors')],
     smoke: tests('vector/kernel'),
-    release: tests('embedded/vectors.vector process/vectors.vector vector/recall'),
+    release: tests(`
+      embedded/vectors.vector process/vectors.vector server/vector_load.vector vector/recall`),
   },
   search: {
     paths: [...sources('server vector'), ...DATA, ...STORAGE, ...pages('search')],
     smoke: tests('kinds/search/queries kinds/search/rules'),
-    release: [],
+    release: tests(`
+      kinds/search/cursors kinds/search/long_replies kinds/search/matching kinds/search/postings`),
   },
   slow: {
     paths: ['src/', 'sim/', 'docs/'],
     smoke: tests('scenes/scenes.slow sim/saved_scenarios.slow'),
     release: tests(`
-      backup/changes_rebuild.slow backup/following.slow backup/history_memory.slow
-      embedded/disk_reserve.slow embedded/fake_timers.slow.isolated embedded/wrong_input.slow
-      io/platforms.slow.isolated kinds/changes/notifications.slow
-      kinds/collection/union_memory.slow.isolated kinds/json/resident.slow kinds/new_kind.slow.isolated
-      kinds/search/bounds.slow kinds/string_views/long_bitmaps.slow kinds/string_views/redis.slow
-      level/level.slow proxy/across_shards.slow proxy/commands.slow proxy/long_replies.slow
-      proxy/script_tracking.slow redis/scripts.slow script/large_scripts.slow script/long_scripts.slow
+      backup/changes_rebuild.slow backup/following.slow backup/history_memory.slow cli/backup.slow
+      cli/inspect.slow cli/repair.slow embedded/disk_reserve.slow embedded/fake_timers.slow.isolated
+      embedded/idle_space.slow embedded/search.slow embedded/wrong_input.slow io/platforms.slow.isolated
+      kinds/changes/notifications.slow kinds/collection/union_memory.slow.isolated kinds/json/resident.slow
+      kinds/new_kind.slow.isolated kinds/search/bounds.slow kinds/string_views/long_bitmaps.slow
+      kinds/string_views/redis.slow kinds/suggestions.slow level/level.slow proxy/across_shards.slow
+      proxy/commands.slow proxy/long_replies.slow proxy/long_reply_ways.slow proxy/long_search.slow
+      proxy/long_write_answers.slow proxy/script_tracking.slow proxy/search_during_build.slow
+      redis/scripts.slow runner/changes.slow script/large_scripts.slow script/long_scripts.slow
       server/client_memory.slow server/disk_reserve.slow server/mixed_runs.slow server/sick_disk.slow
-      server/standby/same_replies.slow server/type_pages.slow server/vectors.slow.isolated
-      server/waiting_order.slow shards/limits.slow shards/planned_changes.slow sim/explore/recoveries.slow
-      sim/explore/short_run.slow sim/explore/variants.slow sim/model/generator.slow sim/profiles.slow
-      sim/trials/trials.slow sim/world.slow`),
+      server/standby/same_replies.slow server/traffic.slow server/type_pages.slow
+      server/vectors.slow.isolated server/waiting_order.slow shards/balancer.slow shards/busy_scans.slow
+      shards/limits.slow shards/planned_changes.slow sim/explore/recoveries.slow sim/explore/short_run.slow
+      sim/explore/talks.slow sim/explore/variants.slow sim/model/generator.slow sim/profiles.slow
+      sim/trials/trials.slow sim/world.slow threads/program_options.slow`),
     steps: 3,
   },
   sim: {
@@ -182,7 +192,7 @@ const TABLE = {
     release: tests(`
       sim/campaign sim/commands sim/explore/command sim/faults sim/history_watch sim/members sim/memory
       sim/model/rights sim/mutants/hunt sim/mutants/verdict sim/nemesis sim/options sim/report/browser
-      sim/report/recorder sim/scenarios sim/trials/rare_bugs`),
+      sim/report/recorder sim/scenarios sim/shrink sim/trials/rare_bugs`),
   },
 } satisfies Record<string, Suite>;
 

@@ -11,7 +11,7 @@ export const SCENES_FOLDER = 'test/scenes';
 
 export interface Scene {
   readonly title: string;
-  /** CI plays the seeds from 1 to this one. A seed decides latencies, and whatever the scene draws. */
+  /** CI plays the seed 1, and the release run three times this many. A seed decides latencies, and whatever the scene draws. */
   readonly seeds: number;
   play(seed: number): Failure | null;
 }
