@@ -5,7 +5,8 @@
 
 import { type Address, formatAddress } from '../base/address.ts';
 import { DriverError, type Failure } from '../client/driver/driver_error.ts';
-import { Engine } from '../client/driver/engine/engine.ts';
+import { Engine, type EngineOptions } from '../client/driver/engine/engine.ts';
+import { KnownCluster } from '../client/driver/engine/known_cluster.ts';
 import { utf8 } from '../codec/bytes.ts';
 import type { Timer } from '../io/clock.ts';
 import { nameOf } from '../kv/records/key_name.ts';
@@ -34,8 +35,9 @@ export interface Login {
 }
 
 export class Logins {
-  /** Its nodes are replaced when their cluster names a successor. */
-  #options: ProxyOptions;
+  readonly #options: ProxyOptions;
+  /** All engines share it, so they move together, and a new one knows what the others have learned. */
+  #cluster: KnownCluster;
   readonly #timeoutMs: number;
   readonly #logins = new Map<string, Login>();
   /** Where nodes were last reached. All of those in the options may have been replaced since the start. */
@@ -47,6 +49,8 @@ export class Logins {
   constructor(options: ProxyOptions, timeoutMs: number) {
     this.#options = options;
     this.#timeoutMs = timeoutMs;
+    this.#cluster = new KnownCluster(options.nodes);
+    this.#cluster.followers.add(this.#onMove);
   }
 
   get size(): number {
@@ -91,11 +95,15 @@ export class Logins {
     const reached = [...this.#logins.values()].flatMap(({ engine }) => engine.map.reachedAddresses);
     if (reached.length > 0) this.#reached = reached;
     const addresses = new Map(
-      [...this.#options.nodes, ...this.#reached].map((one) => [formatAddress(one), one]),
+      [...this.#cluster.seeds, ...this.#reached].map((one) => [formatAddress(one), one]),
     );
-    const login = { ...credentials, clientName: 'envelopedb-proxy', relays: true } as const;
-    const options = { addresses: [...addresses.values()], login, sessionIdleMs: 0, onMove: this.#onMove };
+    const options = optionsOf(credentials, this.#cluster, [...addresses.values()]);
     return new Engine(purpose === 'commands' ? { ...options, isEager: true } : options, this.#options);
+  }
+
+  /** For a subscriber, which goes ahead of the other engines in a planned switch. */
+  newEngineAt(successor: readonly Address[], credentials: Credentials): Engine {
+    return new Engine(optionsOf(credentials, this.#cluster.successorAt(successor), successor), this.#options);
   }
 
   closeEngine(engine: Engine): void {
@@ -113,10 +121,10 @@ export class Logins {
     this.#reportClosed();
   }
 
-  readonly #onMove = (successor: readonly Address[]): void => {
-    const [known, nodes] = [this.#options.nodes, successor].map((list) => list.map(formatAddress).join());
-    if (nodes !== known) this.#options.logger.log('warn', 'cluster-moved', { nodes });
-    this.#options = { ...this.#options, nodes: successor };
+  readonly #onMove = (successor: KnownCluster): void => {
+    this.#options.logger.log('warn', 'cluster-moved', { nodes: successor.seeds.map(formatAddress).join() });
+    this.#cluster = successor;
+    successor.followers.add(this.#onMove);
     this.#reached = [];
   };
 
@@ -148,6 +156,15 @@ export function failureOf(error: Error): Failure & { readonly mayHaveApplied: bo
   return error instanceof DriverError
     ? error
     : { code: 'INTERNAL', message: error.message, mayHaveApplied: true };
+}
+
+function optionsOf(
+  credentials: Credentials,
+  cluster: KnownCluster,
+  addresses: readonly Address[],
+): EngineOptions {
+  const login = { ...credentials, clientName: 'envelopedb-proxy', relays: true } as const;
+  return { addresses, login, sessionIdleMs: 0, cluster };
 }
 
 function loginName({ user, password }: Credentials): string {

@@ -2,7 +2,6 @@
 
 import { assert } from '../base/assert.ts';
 import type { Failure } from '../client/driver/driver_error.ts';
-import type { Engine } from '../client/driver/engine/engine.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { isWord } from '../protocol/arguments.ts';
 import type { ClientCommand } from '../protocol/command.ts';
@@ -41,7 +40,6 @@ export class OwnCommands {
   readonly #client: ProxyClient;
   readonly #parts: ProxyParts;
   readonly #host: OwnCommandsHost;
-  #subscriberEngine: Engine | null = null;
   #subscriberLogin: Login | null = null;
   /** Null unless the client tracks. */
   #tracking: { readonly feed: TrackingFeed; readonly target: ProxyClient } | null = null;
@@ -88,8 +86,6 @@ export class OwnCommands {
   #endSubscriptions(): void {
     this.#client.subscriber?.close();
     this.#client.subscriber = null;
-    if (this.#subscriberEngine !== null) this.#parts.logins.closeEngine(this.#subscriberEngine);
-    this.#subscriberEngine = null;
   }
 
   /** Subscriptions stay with the login that has made the first of them. After another AUTH, both must allow a new one. */
@@ -233,9 +229,9 @@ export class OwnCommands {
   #subscriptions(): Subscriptions {
     const client = this.#client;
     const { logins, options, timeoutMs, counts } = this.#parts;
-    this.#subscriberEngine ??= logins.newEngine(client.login?.credentials ?? ANONYMOUS, 'messages');
     client.subscriber ??= new Subscriptions({
-      engine: this.#subscriberEngine,
+      logins,
+      credentials: client.login?.credentials ?? ANONYMOUS,
       clock: options.clock,
       random: options.random,
       seen: this.#parts.seenMessages,

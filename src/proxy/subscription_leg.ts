@@ -1,10 +1,13 @@
 /** A client's subscriptions at one node. A leg never moves or recovers: if anything fails, it ends, and another takes its place. */
 
+import { type Address, parseAddresses } from '../base/address.ts';
 import { Queue } from '../base/queue.ts';
+import { RETIRED_MESSAGE } from '../base/retirement.ts';
 import { hasCode } from '../client/driver/driver_error.ts';
 import type { Call } from '../client/driver/engine/call.ts';
 import type { Engine } from '../client/driver/engine/engine.ts';
 import type { Fields } from '../client/driver/engine/requests.ts';
+import { fromUtf8 } from '../codec/bytes.ts';
 import type { Published, Relayed } from '../wire/envelopedb_pb.ts';
 
 export interface LegOptions {
@@ -17,6 +20,11 @@ export interface LegOptions {
   readonly onIdle: () => void;
   /** Called at most once, and not after `end`. */
   readonly onLost: () => void;
+  /**
+   * The cluster has retired, and this leg has had all its messages. The node holds its other clients back while the leg lasts.
+   * Without this function, the leg is lost when the cluster retires.
+   */
+  readonly onMoved?: (successor: readonly Address[]) => void;
 }
 
 interface Command {
@@ -49,14 +57,14 @@ export class SubscriptionLeg {
   }
 
   start(): void {
-    const { engine, nodeId, isStandby, timeoutMs, onMessage } = this.#options;
-    const body = { case: 'listen', value: { standby: isStandby } } as const;
+    const { engine, nodeId, isStandby, timeoutMs, onMoved } = this.#options;
+    const body = { case: 'listen', value: { standby: isStandby, follows: onMoved !== undefined } } as const;
     const stream = engine.call(
       body,
       { timeoutMs },
       (outcome) => {
         if (!outcome.ok) this.#lose();
-        else if (this.#state === 'open') onMessage(outcome.value);
+        else if (this.#state === 'open') this.#onPublished(outcome.value);
         else {
           this.#state = 'open';
           this.#stream?.restartTimeout(Number.POSITIVE_INFINITY);
@@ -87,13 +95,21 @@ export class SubscriptionLeg {
     this.#call?.cancel();
   }
 
+  #onPublished(message: Published): void {
+    const { onMessage, onMoved } = this.#options;
+    const successor = message.scope === 'moved' ? parseAddresses(fromUtf8(message.name)) : null;
+    if (successor === null) onMessage(message);
+    else if (successor.ok) onMoved?.(successor.value);
+    else this.#lose();
+  }
+
   #push(command: Command): void {
     this.#commands.push(command);
     if (this.#state === 'open' && this.#commands.size === 1) this.#sendNext();
   }
 
   #sendNext(attempt = 1): void {
-    const { engine, nodeId, timeoutMs, onIdle } = this.#options;
+    const { engine, nodeId, timeoutMs, onIdle, onMoved } = this.#options;
     const command = this.#commands.first;
     if (command === null) {
       onIdle();
@@ -105,6 +121,8 @@ export class SubscriptionLeg {
       // A node that lags must be given up before the client's command is.
       { timeoutMs: isCatchUp ? timeoutMs / 2 : timeoutMs, onlyReads: true },
       (outcome) => {
+        // The leg keeps its subscriptions until the move, and the command is executed at the successor.
+        if (!outcome.ok && onMoved !== undefined && RETIRED_MESSAGE.test(outcome.error.message)) return;
         if (!outcome.ok && isCatchUp && hasCode(outcome.error, 'UNAVAILABLE') && attempt < CATCH_UP_ATTEMPTS)
           this.#sendNext(attempt + 1);
         else if (!outcome.ok || (outcome.value.replies.length === 0 && !isCatchUp)) this.#lose();

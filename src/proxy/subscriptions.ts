@@ -5,8 +5,12 @@
  * First copies are in order only if both nodes begin at the same point, and a node may lag behind the keyspace events. So the legs
  * catch up after subscribing to events, and the events until then are dropped. A replacement is held until the other leg has caught up
  * with the events, and with the messages of all nodes that the replacement's node reaches.
+ *
+ * In a planned switch, a leg that has had all messages names the successor. One new leg subscribes there, and only then are the old ones
+ * closed. The retired nodes wait for that before they send any publisher on (`server/features/handover`).
  */
 
+import type { Address } from '../base/address.ts';
 import { sometimes } from '../base/rare.ts';
 import { RecentMap } from '../base/recent_map.ts';
 import { size } from '../base/sizes.ts';
@@ -20,6 +24,7 @@ import type { Scope } from '../server/connection/subscriber.ts';
 import { interestOf, isEventId } from '../server/features/pubsub/event_names.ts';
 import { VERB_PREFIXES } from '../server/features/pubsub/subscriptions.ts';
 import { type Published, RelayStatus } from '../wire/envelopedb_pb.ts';
+import type { Credentials, Logins } from './logins.ts';
 import { isError } from './proxy_batch.ts';
 import type { SeenMessages } from './seen_messages.ts';
 import { SubscriptionLeg } from './subscription_leg.ts';
@@ -36,7 +41,8 @@ const NAMES_PER_COMMAND = size('proxy-subscribed-names', 1000, 2);
 const SCOPES = ['channel', 'pattern', 'shard'] as const;
 
 export interface SubscriptionsOptions {
-  readonly engine: Engine;
+  readonly logins: Logins;
+  readonly credentials: Credentials;
   readonly clock: Clock;
   readonly random: Random;
   readonly seen: SeenMessages;
@@ -83,6 +89,9 @@ export class Subscriptions {
   readonly #legs = new Set<Leg>();
   /** The messages whose second copy has not come yet. */
   readonly #single = new RecentMap<true>(COPY_WITHIN_MS, COPIES_MAX);
+  #engine: Engine;
+  /** What remains at a retired cluster until a leg is ready at its successor. */
+  #retired: { readonly engine: Engine; readonly legs: Set<Leg> } | null = null;
   #change: Change | null = null;
   #turn: number;
   #pause: Timer | null = null;
@@ -91,11 +100,8 @@ export class Subscriptions {
   constructor(options: SubscriptionsOptions) {
     this.#options = options;
     this.#turn = options.random.below(2 ** 16);
-    options.engine.connect((error) => {
-      if (this.#isClosed) return;
-      if (error === null) this.#addLegs();
-      else options.onGap(error.message);
-    });
+    this.#engine = options.logins.newEngine(options.credentials, 'messages');
+    this.#connect();
   }
 
   get isSubscribed(): boolean {
@@ -128,35 +134,51 @@ export class Subscriptions {
     this.#pause?.cancel();
     this.#change?.timer.cancel();
     for (const leg of this.#legs) this.#drop(leg);
+    this.#leaveRetired();
+    this.#options.logins.closeEngine(this.#engine);
   }
 
   get #hearsEvents(): boolean {
     return SCOPES.some((scope) => mayMatchEvents(scope, [...this.names[scope].values()]));
   }
 
+  #connect(): void {
+    const engine = this.#engine;
+    engine.connect((error) => {
+      if (this.#isClosed || engine !== this.#engine) return;
+      if (error === null) this.#addLegs();
+      else this.#options.onGap(error.message);
+    });
+  }
+
   #addLegs(): void {
-    const { nodeIds } = this.#options.engine;
-    for (let tries = 0; tries < nodeIds.length && this.#legs.size < LEGS && !this.#isClosed; tries++) {
+    const engine = this.#engine;
+    // Publishers wait for the first leg at a successor, so it takes a node that has answered.
+    const [nodeIds, legs] = this.#retired === null ? [engine.nodeIds, LEGS] : [engine.map.reachedIds, 1];
+    if (nodeIds.length === 0) this.#connect();
+    for (let tries = 0; tries < nodeIds.length && this.#legs.size < legs && !this.#isClosed; tries++) {
       const nodeId = nodeIds[this.#turn++ % nodeIds.length];
       if (![...this.#legs].some(({ line }) => line.nodeId === nodeId)) this.#addLeg(nodeId);
     }
   }
 
   #addLeg(nodeId: number): void {
-    const { engine, clock, seen, timeoutMs, onGap } = this.#options;
+    const { clock, seen, timeoutMs, onGap } = this.#options;
     const seenBefore = seen.last;
     const line = new SubscriptionLeg({
-      engine,
+      engine: this.#engine,
       nodeId,
       timeoutMs,
       isStandby: [...this.#legs].some((other) => !other.line.isStandby),
       onMessage: (message) => {
+        if (!this.#legs.has(leg)) return;
         if (seen.numberOf(message.id, clock.monotonicMs()) <= seenBefore) return;
         if (leg.held === null) this.#take(message);
         else if (!this.#single.delete(copyOf(message))) leg.held.set(copyOf(message), message);
       },
       onIdle: () => this.#onIdle(leg),
       onLost: () => this.#onLost(leg),
+      onMoved: (successor) => this.#onMoved(leg, successor),
     });
     const leg: Leg = {
       line,
@@ -183,6 +205,7 @@ export class Subscriptions {
 
   #send(leg: Leg, change: Change): void {
     leg.line.add(change.relay, (reply) => {
+      if (!this.#legs.has(leg)) return;
       change.reply ??= reply;
       change.needsCatchUp = change.isSubscribe && mayMatchEvents(change.scope, change.args);
       // Its subscriptions now differ from the client's, perhaps because its node's memory is full.
@@ -190,8 +213,33 @@ export class Subscriptions {
     });
   }
 
+  #onMoved(leg: Leg, successor: readonly Address[]): void {
+    if (!this.#legs.has(leg) || (this.isSubscribed && !leg.isEnough)) return;
+    const { logins, credentials } = this.#options;
+    this.#leaveRetired();
+    this.#retired = { engine: this.#engine, legs: new Set(this.#legs) };
+    for (const { timer } of this.#legs) timer?.cancel();
+    this.#legs.clear();
+    if (this.#change !== null) this.#change.reply = null;
+    this.#engine = logins.newEngineAt(successor, credentials);
+    this.#connect();
+  }
+
+  #leaveRetired(): void {
+    const retired = this.#retired;
+    if (retired === null) return;
+    this.#retired = null;
+    for (const leg of retired.legs) this.#drop(leg);
+    this.#options.logins.closeEngine(retired.engine);
+  }
+
   #onIdle(leg: Leg): void {
-    if (!leg.isReady) {
+    if (!this.#legs.has(leg)) return;
+    if (this.#retired !== null) {
+      this.#leaveRetired();
+      this.#endHold(leg);
+      this.#addLegsSoon();
+    } else if (!leg.isReady) {
       this.#hold(leg);
       dropHeld(leg, ({ id }) => isEventId(id));
     }
@@ -201,21 +249,32 @@ export class Subscriptions {
   }
 
   #onLost(leg: Leg): void {
-    const { clock, onGap } = this.#options;
+    const { onGap } = this.#options;
+    const retired = this.#retired;
     this.#drop(leg);
+    if (retired?.legs.delete(leg)) {
+      if (this.isSubscribed && retired.legs.size === 0)
+        onGap('it has not subscribed at the successor in time');
+      return;
+    }
     const ready = [...this.#legs].filter(({ isReady }) => isReady);
-    if (this.isSubscribed && !ready.some(({ isEnough }) => isEnough))
+    if (this.isSubscribed && retired === null && !ready.some(({ isEnough }) => isEnough))
       onGap('the nodes that it subscribed at were all lost');
     if (this.#isClosed) return;
     if (leg.isReady && this.isSubscribed) sometimes('a subscriber at a proxy outlives one of its nodes');
 
     // A leg that starts later has no subscription from before the confirmation.
     if (ready.length === 0 && this.#change !== null) this.#change.reply = null;
-    this.#pause ??= clock.after(REPLACE_MS, () => {
+    this.#addLegsSoon();
+    this.#finishChange();
+  }
+
+  #addLegsSoon(): void {
+    if (this.#isClosed) return;
+    this.#pause ??= this.#options.clock.after(REPLACE_MS, () => {
       this.#pause = null;
       this.#addLegs();
     });
-    this.#finishChange();
   }
 
   #drop(leg: Leg): void {
@@ -233,10 +292,12 @@ export class Subscriptions {
   #awaitOtherLeg(leg: Leg): void {
     if (leg.isEnough) return;
     leg.line.catchUp([], ({ anchor }) => {
-      const other = [...this.#legs].find(({ isEnough }) => isEnough);
-      other?.line.catchUp(anchor, ({ status }) =>
-        status === RelayStatus.TIMED_OUT ? this.#hold(leg) : this.#endHold(leg),
-      );
+      const other = this.#legs.has(leg) ? [...this.#legs].find(({ isEnough }) => isEnough) : undefined;
+      other?.line.catchUp(anchor, ({ status }) => {
+        if (!this.#legs.has(leg)) return;
+        if (status === RelayStatus.TIMED_OUT) this.#hold(leg);
+        else this.#endHold(leg);
+      });
     });
   }
 

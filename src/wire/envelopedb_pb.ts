@@ -12,7 +12,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file envelopedb/v1/envelopedb.proto.
  */
 export const file_envelopedb_v1_envelopedb: GenFile = /*@__PURE__*/
-  fileDesc("Ch5lbnZlbG9wZWRiL3YxL2VudmVsb3BlZGIucHJvdG8SDWVudmVsb3BlZGIudjEi+QYKB1JlcXVlc3QSCgoCaWQYASABKA0SEgoKdGltZW91dF9tcxgCIAEoDRIhCgRvbmNlGAMgASgLMhMuZW52ZWxvcGVkYi52MS5PbmNlEi8KC2NvbnNpc3RlbmN5GAQgASgLMhouZW52ZWxvcGVkYi52MS5Db25zaXN0ZW5jeRItCglvcGVyYXRpb24YBSABKAsyGC5lbnZlbG9wZWRiLnYxLk9wZXJhdGlvbkgAEjEKC3RyYW5zYWN0aW9uGAYgASgLMhouZW52ZWxvcGVkYi52MS5UcmFuc2FjdGlvbkgAEioKCGdldF9tYW55GAcgASgLMhYuZW52ZWxvcGVkYi52MS5HZXRNYW55SAASMgoMYXdhaXRfY2hhbmdlGAggASgLMhouZW52ZWxvcGVkYi52MS5Bd2FpdENoYW5nZUgAEiMKBHNjYW4YCSABKAsyEy5lbnZlbG9wZWRiLnYxLlNjYW5IABIjCgRmZWVkGAogASgLMhMuZW52ZWxvcGVkYi52MS5GZWVkSAASNAoNdmVjdG9yX3NlYXJjaBgLIAEoCzIbLmVudmVsb3BlZGIudjEuVmVjdG9yU2VhcmNoSAASKQoHY29tbWFuZBgMIAEoCzIWLmVudmVsb3BlZGIudjEuQ29tbWFuZEgAEicKBmNyZWRpdBgNIAEoCzIVLmVudmVsb3BlZGIudjEuQ3JlZGl0SAASJwoGY2FuY2VsGA4gASgLMhUuZW52ZWxvcGVkYi52MS5DYW5jZWxIABIjCgRwaW5nGA8gASgLMhMuZW52ZWxvcGVkYi52MS5QaW5nSAASJQoFaGVsbG8YECABKAsyFC5lbnZlbG9wZWRiLnYxLkhlbGxvSAASMgoMb3Blbl9zZXNzaW9uGBEgASgLMhouZW52ZWxvcGVkYi52MS5PcGVuU2Vzc2lvbkgAEjQKDWNsb3NlX3Nlc3Npb24YEiABKAsyGy5lbnZlbG9wZWRiLnYxLkNsb3NlU2Vzc2lvbkgAEiUKBXJlbGF5GBMgASgLMhQuZW52ZWxvcGVkYi52MS5SZWxheUgAEicKBmxpc3RlbhgUIAEoCzIVLmVudmVsb3BlZGIudjEuTGlzdGVuSAASLQoJc3Vic2NyaWJlGBUgASgLMhguZW52ZWxvcGVkYi52MS5TdWJzY3JpYmVIAEIGCgRib2R5IsgECghSZXNwb25zZRIKCgJpZBgBIAEoDRInCgZyZXN1bHQYAiABKAsyFS5lbnZlbG9wZWRiLnYxLlJlc3VsdEgAEiUKBWVycm9yGAMgASgLMhQuZW52ZWxvcGVkYi52MS5FcnJvckgAEjcKC3RyYW5zYWN0aW9uGAQgASgLMiAuZW52ZWxvcGVkYi52MS5UcmFuc2FjdGlvblJlc3VsdEgAEiMKBHBhZ2UYBSABKAsyEy5lbnZlbG9wZWRiLnYxLlBhZ2VIABIpCgdjaGFuZ2VzGAYgASgLMhYuZW52ZWxvcGVkYi52MS5DaGFuZ2VzSAASIwoEaGl0cxgHIAEoCzITLmVudmVsb3BlZGIudjEuSGl0c0gAEiUKBXJlcGx5GAggASgLMhQuZW52ZWxvcGVkYi52MS5WYWx1ZUgAEiMKBHBvbmcYCSABKAsyEy5lbnZlbG9wZWRiLnYxLlBvbmdIABIpCgd3ZWxjb21lGAogASgLMhYuZW52ZWxvcGVkYi52MS5XZWxjb21lSAASLAoJc2hhcmRfbWFwGAsgASgLMhcuZW52ZWxvcGVkYi52MS5TaGFyZE1hcEgAEikKB3JlbGF5ZWQYDCABKAsyFi5lbnZlbG9wZWRiLnYxLlJlbGF5ZWRIABItCglwdWJsaXNoZWQYDSABKAsyGC5lbnZlbG9wZWRiLnYxLlB1Ymxpc2hlZEgAEisKCG1lc3NhZ2VzGA4gASgLMhcuZW52ZWxvcGVkYi52MS5NZXNzYWdlc0gAQgYKBGJvZHkioAEKBUhlbGxvEg8KB3ZlcnNpb24YASABKA0SEAoIZmVhdHVyZXMYAiADKAkSDAoEdXNlchgDIAEoCRIVCghwYXNzd29yZBgEIAEoDEgAiAEBEhMKC2NsaWVudF9uYW1lGAUgASgJEhQKDGxpYnJhcnlfbmFtZRgGIAEoCRIXCg9saWJyYXJ5X3ZlcnNpb24YByABKAlCCwoJX3Bhc3N3b3JkIqQBCgdXZWxjb21lEg8KB3ZlcnNpb24YASABKA0SEAoIZmVhdHVyZXMYAiADKAkSDAoEdXNlchgDIAEoCRIPCgdub2RlX2lkGAQgASgNEioKCXNoYXJkX21hcBgFIAEoCzIXLmVudmVsb3BlZGIudjEuU2hhcmRNYXASGQoRcmVxdWVzdF9ieXRlc19tYXgYBiABKA0SEAoIaWRlbnRpdHkYByABKAQiVAoIU2hhcmRNYXASIgoFbm9kZXMYASADKAsyEy5lbnZlbG9wZWRiLnYxLk5vZGUSJAoGc2hhcmRzGAIgAygLMhQuZW52ZWxvcGVkYi52MS5TaGFyZCJACgROb2RlEgoKAmlkGAEgASgNEgwKBGhvc3QYAiABKAkSDAoEcG9ydBgDIAEoDRIQCghpZGVudGl0eRgEIAEoBCIrCgVTaGFyZBISCgpmaXJzdF9zbG90GAEgASgNEg4KBmxlYWRlchgCIAEoDSIGCgRQaW5nIgYKBFBvbmciCAoGQ2FuY2VsIhsKBkNyZWRpdBIRCglyZXNwb25zZXMYASABKA0ibQoFRXJyb3ISJgoEY29kZRgBIAEoDjIYLmVudmVsb3BlZGIudjEuRXJyb3JDb2RlEg8KB21lc3NhZ2UYAiABKAkSGAoQbWF5X2hhdmVfYXBwbGllZBgDIAEoCBIRCglyZXRyeWFibGUYBCABKAgiHgoLT3BlblNlc3Npb24SDwoHaWRsZV9tcxgBIAEoDSIfCgxDbG9zZVNlc3Npb24SDwoHc2Vzc2lvbhgBIAEoBCJHCgRPbmNlEg8KB3Nlc3Npb24YASABKAQSDAoEbGFuZRgCIAEoDRIOCgZudW1iZXIYAyABKAQSEAoIcmVwZWF0ZWQYBCABKAgiYAoLQ29uc2lzdGVuY3kSJwoFbGV2ZWwYASABKA4yGC5lbnZlbG9wZWRiLnYxLlJlYWRMZXZlbBISCgptYXhfYWdlX21zGAIgASgNEhQKDG1pbl9yZXZpc2lvbhgDIAEoBCKVBQoJT3BlcmF0aW9uEg4KBmJ1Y2tldBgBIAEoCRILCgNrZXkYAiABKAwSIQoDZ2V0GAMgASgLMhIuZW52ZWxvcGVkYi52MS5HZXRIABIhCgNwdXQYBCABKAsyEi5lbnZlbG9wZWRiLnYxLlB1dEgAEicKBmRlbGV0ZRgFIAEoCzIVLmVudmVsb3BlZGIudjEuRGVsZXRlSAASLQoJaW5jcmVtZW50GAYgASgLMhguZW52ZWxvcGVkYi52MS5JbmNyZW1lbnRIABInCgZleHBpcmUYByABKAsyFS5lbnZlbG9wZWRiLnYxLkV4cGlyZUgAEjEKDHRpbWVfdG9fbGl2ZRgIIAEoCzIZLmVudmVsb3BlZGIudjEuVGltZVRvTGl2ZUgAEioKCGpzb25fZ2V0GAkgASgLMhYuZW52ZWxvcGVkYi52MS5Kc29uR2V0SAASKgoIanNvbl9zZXQYCiABKAsyFi5lbnZlbG9wZWRiLnYxLkpzb25TZXRIABIwCgtqc29uX2RlbGV0ZRgLIAEoCzIZLmVudmVsb3BlZGIudjEuSnNvbkRlbGV0ZUgAEi4KCnZlY3Rvcl9hZGQYDCABKAsyGC5lbnZlbG9wZWRiLnYxLlZlY3RvckFkZEgAEjQKDXZlY3Rvcl9yZW1vdmUYDSABKAsyGy5lbnZlbG9wZWRiLnYxLlZlY3RvclJlbW92ZUgAEicKBmV4aXN0cxgOIAEoCzIVLmVudmVsb3BlZGIudjEuRXhpc3RzSAASKwoIcmV2aXNpb24YDyABKAsyFy5lbnZlbG9wZWRiLnYxLlJldmlzaW9uSAASIwoEZWRpdBgQIAEoCzITLmVudmVsb3BlZGIudjEuRWRpdEgAQgYKBGtpbmQiRQoGUmVzdWx0EgoKAm9rGAEgASgIEg0KBXZhbHVlGAIgASgMEhAKCHJldmlzaW9uGAMgASgEEg4KBm51bWJlchgEIAEoEiIFCgNHZXQiCAoGRXhpc3RzIgoKCFJldmlzaW9uIhUKBEVkaXQSDQoFd29yZHMYASADKAwikQEKA1B1dBINCgV2YWx1ZRgBIAEoDBIOCgZ0dGxfbXMYAiABKAQSFQoLaWZfcmV2aXNpb24YAyABKARIABISCghpZl92YWx1ZRgEIAEoDEgAEhMKCWlmX2V4aXN0cxgFIAEoCEgAEhMKBnRpY2tldBgGIAEoDEgBiAEBQgsKCWNvbmRpdGlvbkIJCgdfdGlja2V0IggKBkRlbGV0ZSIXCglJbmNyZW1lbnQSCgoCYnkYASABKBIiGAoGRXhwaXJlEg4KBnR0bF9tcxgBIAEoBCIMCgpUaW1lVG9MaXZlIhcKB0pzb25HZXQSDAoEcGF0aBgBIAEoCSIlCgdKc29uU2V0EgwKBHBhdGgYASABKAkSDAoEanNvbhgCIAEoDCIaCgpKc29uRGVsZXRlEgwKBHBhdGgYASABKAkiQAoJVmVjdG9yQWRkEg8KB2VsZW1lbnQYASABKAwSDgoGdmVjdG9yGAIgAygCEhIKCmF0dHJpYnV0ZXMYAyABKAwiHwoMVmVjdG9yUmVtb3ZlEg8KB2VsZW1lbnQYASABKAwiJwoHR2V0TWFueRIOCgZidWNrZXQYASABKAkSDAoEa2V5cxgCIAMoDCJMCgtBd2FpdENoYW5nZRIOCgZidWNrZXQYASABKAkSCwoDa2V5GAIgASgMEhAKCHJldmlzaW9uGAMgASgEEg4KBnRpY2tldBgEIAEoDCKJAQoLVHJhbnNhY3Rpb24SJAoGZ3VhcmRzGAEgAygLMhQuZW52ZWxvcGVkYi52MS5HdWFyZBIpCgdzdWNjZXNzGAIgAygLMhguZW52ZWxvcGVkYi52MS5PcGVyYXRpb24SKQoHZmFpbHVyZRgDIAMoCzIYLmVudmVsb3BlZGIudjEuT3BlcmF0aW9uIpUBCgVHdWFyZBIOCgZidWNrZXQYASABKAkSCwoDa2V5GAIgASgMEi0KCmNvbXBhcmlzb24YAyABKA4yGS5lbnZlbG9wZWRiLnYxLkNvbXBhcmlzb24SEgoIcmV2aXNpb24YBCABKARIABIPCgV2YWx1ZRgFIAEoDEgAEhAKCHVudGlsX21zGAYgASgEQgkKB29wZXJhbmQiTgoRVHJhbnNhY3Rpb25SZXN1bHQSEQoJc3VjY2VlZGVkGAEgASgIEiYKB3Jlc3VsdHMYAiADKAsyFS5lbnZlbG9wZWRiLnYxLlJlc3VsdCKCAQoEU2NhbhIOCgZidWNrZXQYASABKAkSDQoFc3RhcnQYAiABKAwSEAoDZW5kGAMgASgMSACIAQESDgoGcHJlZml4GAQgASgMEg8KB3JldmVyc2UYBSABKAgSEQoJa2V5c19vbmx5GAYgASgIEg0KBWxpbWl0GAcgASgNQgYKBF9lbmQiSQoEUGFnZRIlCgdlbnRyaWVzGAEgAygLMhQuZW52ZWxvcGVkYi52MS5FbnRyeRIRCgRuZXh0GAIgASgMSACIAQFCBwoFX25leHQiMgoFRW50cnkSCwoDa2V5GAEgASgMEhIKBXZhbHVlGAIgASgMSACIAQFCCAoGX3ZhbHVlIjgKBEZlZWQSDgoGYnVja2V0GAEgASgJEg4KBnByZWZpeBgCIAEoDBIQCghwb3NpdGlvbhgDIAEoCSJDCgdDaGFuZ2VzEiYKB2NoYW5nZXMYASADKAsyFS5lbnZlbG9wZWRiLnYxLkNoYW5nZRIQCghwb3NpdGlvbhgCIAEoCSJzCgZDaGFuZ2USJwoEdHlwZRgBIAEoDjIZLmVudmVsb3BlZGIudjEuQ2hhbmdlVHlwZRILCgNrZXkYAiABKAwSDQoFdmFsdWUYAyABKAwSEAoIcmV2aXNpb24YBCABKAQSEgoKY29sbGVjdGlvbhgFIAEoCSIvCglTdWJzY3JpYmUSEAoIY2hhbm5lbHMYASADKAwSEAoIcGF0dGVybnMYAiABKAgiOwoITWVzc2FnZXMSLwoIbWVzc2FnZXMYASADKAsyHS5lbnZlbG9wZWRiLnYxLkNoYW5uZWxNZXNzYWdlIjIKDkNoYW5uZWxNZXNzYWdlEg8KB2NoYW5uZWwYASABKAwSDwoHcGF5bG9hZBgCIAEoDCKWAQoMVmVjdG9yU2VhcmNoEg4KBmJ1Y2tldBgBIAEoCRINCgNrZXkYAiABKAxIABIPCgVpbmRleBgDIAEoCUgAEg4KBnZlY3RvchgEIAMoAhINCgVjb3VudBgFIAEoDRIOCgZmaWx0ZXIYBiABKAkSDgoGZWZmb3J0GAcgASgNEg0KBWV4YWN0GAggASgIQggKBnNvdXJjZSIoCgRIaXRzEiAKBGhpdHMYASADKAsyEi5lbnZlbG9wZWRiLnYxLkhpdCIxCgNIaXQSDAoEbmFtZRgBIAEoDBINCgVzY29yZRgCIAEoARINCgV2YWx1ZRgDIAEoDCI5CgdDb21tYW5kEg4KBmJ1Y2tldBgBIAEoCRINCgV3b3JkcxgCIAMoDBIPCgd3YWl0X21zGAMgASgNItYBCgVWYWx1ZRIOCgRkYXRhGAEgASgMSAASDgoEdGV4dBgCIAEoCUgAEhEKB2ludGVnZXIYAyABKBJIABIOCgRyZWFsGAQgASgBSAASDgoEZmxhZxgFIAEoCEgAEiUKBGxpc3QYBiABKAsyFS5lbnZlbG9wZWRiLnYxLlZhbHVlc0gAEiQKA21hcBgHIAEoCzIVLmVudmVsb3BlZGIudjEuVmFsdWVzSAASJQoFZXJyb3IYCCABKAsyFC5lbnZlbG9wZWRiLnYxLkVycm9ySABCBgoEa2luZCItCgZWYWx1ZXMSIwoFaXRlbXMYASADKAsyFC5lbnZlbG9wZWRiLnYxLlZhbHVlItkBCgVSZWxheRIOCgZidWNrZXQYASABKAkSDQoFaW5wdXQYAiABKAwSDQoFcmVzcDMYAyABKAgSEAoIc3BhcmVfbXMYBCABKA0SEAoIc2V0dGluZ3MYBSABKAwSJwoHd2F0Y2hlZBgGIAMoCzIWLmVudmVsb3BlZGIudjEuV2F0Y2hlZBIPCgdzb3VyY2VzGAcgAygMEg4KBmFuY2hvchgIIAMoDBITCgtjaGVja3Nfb25seRgJIAEoCBIOCgZ0cmFja3MYCiABKAgSDwoHYXJyaXZhbBgLIAEoCSLJAQoHUmVsYXllZBIPCgdyZXBsaWVzGAEgAygMEioKBnN0YXR1cxgCIAEoDjIaLmVudmVsb3BlZGIudjEuUmVsYXlTdGF0dXMSDgoGYnVja2V0GAMgASgJEicKB3dhdGNoZWQYBCADKAsyFi5lbnZlbG9wZWRiLnYxLldhdGNoZWQSDgoGYW5jaG9yGAUgAygMEicKB3RvdWNoZWQYBiABKAsyFi5lbnZlbG9wZWRiLnYxLlRvdWNoZWQSDwoHYXJyaXZhbBgHIAEoCSI6CgdUb3VjaGVkEgwKBHJlYWQYASADKAwSDwoHd3JpdHRlbhgCIAMoDBIQCgh1bmxpc3RlZBgDIAEoCCJbCgdXYXRjaGVkEg4KBmJ1Y2tldBgBIAEoCRILCgNrZXkYAiABKAwSEAoIcmV2aXNpb24YAyABKAQSDwoHbWlzc2luZxgEIAEoCBIQCgh1bnRpbF9tcxgFIAEoBCIZCgZMaXN0ZW4SDwoHc3RhbmRieRgBIAEoCCJCCglQdWJsaXNoZWQSCgoCaWQYASABKAkSDQoFc2NvcGUYAiABKAkSDAoEbmFtZRgDIAEoDBIMCgRwdXNoGAQgASgMKrQDCglFcnJvckNvZGUSGgoWRVJST1JfQ09ERV9VTlNQRUNJRklFRBAAEhYKEkVSUk9SX0NPREVfSU5WQUxJRBABEhkKFUVSUk9SX0NPREVfV1JPTkdfVFlQRRACEhYKEkVSUk9SX0NPREVfQUJPUlRFRBADEhoKFkVSUk9SX0NPREVfVU5BVkFJTEFCTEUQBBIZChVFUlJPUl9DT0RFX09WRVJMT0FERUQQBRIeChpFUlJPUl9DT0RFX1VOS05PV05fT1VUQ09NRRAGEhYKEkVSUk9SX0NPREVfVElNRU9VVBAHEh4KGkVSUk9SX0NPREVfVU5BVVRIRU5USUNBVEVEEAgSFQoRRVJST1JfQ09ERV9ERU5JRUQQCRIZChVFUlJPUl9DT0RFX05PX1NFU1NJT04QChIbChdFUlJPUl9DT0RFX0ZFRURfRVhQSVJFRBALEhUKEUVSUk9SX0NPREVfU0NSSVBUEAwSGQoVRVJST1JfQ09ERV9DT1JSVVBUSU9OEA0SFwoTRVJST1JfQ09ERV9JTlRFUk5BTBAOEhcKE0VSUk9SX0NPREVfUFJPVE9DT0wQDypTCglSZWFkTGV2ZWwSGgoWUkVBRF9MRVZFTF9VTlNQRUNJRklFRBAAEhQKEFJFQURfTEVWRUxfTEVBU0UQARIUChBSRUFEX0xFVkVMX1NUQUxFEAIqbwoKQ29tcGFyaXNvbhIaChZDT01QQVJJU09OX1VOU1BFQ0lGSUVEEAASGAoUQ09NUEFSSVNPTl9OT1RfRVFVQUwQARITCg9DT01QQVJJU09OX0xFU1MQAhIWChJDT01QQVJJU09OX0dSRUFURVIQAypsCgpDaGFuZ2VUeXBlEhsKF0NIQU5HRV9UWVBFX1VOU1BFQ0lGSUVEEAASEwoPQ0hBTkdFX1RZUEVfUFVUEAESFgoSQ0hBTkdFX1RZUEVfREVMRVRFEAISFAoQQ0hBTkdFX1RZUEVfRFJPUBADKrMBCgtSZWxheVN0YXR1cxIcChhSRUxBWV9TVEFUVVNfVU5TUEVDSUZJRUQQABIaChZSRUxBWV9TVEFUVVNfVElNRURfT1VUEAESFwoTUkVMQVlfU1RBVFVTX1NJTkdMWRACEh4KGlJFTEFZX1NUQVRVU19ORUVEU19TT1VSQ0VTEAMSGQoVUkVMQVlfU1RBVFVTX0FOQ0hPUkVEEAQSFgoSUkVMQVlfU1RBVFVTX1BJRUNFEAViBnByb3RvMw");
+  fileDesc("Ch5lbnZlbG9wZWRiL3YxL2VudmVsb3BlZGIucHJvdG8SDWVudmVsb3BlZGIudjEi+QYKB1JlcXVlc3QSCgoCaWQYASABKA0SEgoKdGltZW91dF9tcxgCIAEoDRIhCgRvbmNlGAMgASgLMhMuZW52ZWxvcGVkYi52MS5PbmNlEi8KC2NvbnNpc3RlbmN5GAQgASgLMhouZW52ZWxvcGVkYi52MS5Db25zaXN0ZW5jeRItCglvcGVyYXRpb24YBSABKAsyGC5lbnZlbG9wZWRiLnYxLk9wZXJhdGlvbkgAEjEKC3RyYW5zYWN0aW9uGAYgASgLMhouZW52ZWxvcGVkYi52MS5UcmFuc2FjdGlvbkgAEioKCGdldF9tYW55GAcgASgLMhYuZW52ZWxvcGVkYi52MS5HZXRNYW55SAASMgoMYXdhaXRfY2hhbmdlGAggASgLMhouZW52ZWxvcGVkYi52MS5Bd2FpdENoYW5nZUgAEiMKBHNjYW4YCSABKAsyEy5lbnZlbG9wZWRiLnYxLlNjYW5IABIjCgRmZWVkGAogASgLMhMuZW52ZWxvcGVkYi52MS5GZWVkSAASNAoNdmVjdG9yX3NlYXJjaBgLIAEoCzIbLmVudmVsb3BlZGIudjEuVmVjdG9yU2VhcmNoSAASKQoHY29tbWFuZBgMIAEoCzIWLmVudmVsb3BlZGIudjEuQ29tbWFuZEgAEicKBmNyZWRpdBgNIAEoCzIVLmVudmVsb3BlZGIudjEuQ3JlZGl0SAASJwoGY2FuY2VsGA4gASgLMhUuZW52ZWxvcGVkYi52MS5DYW5jZWxIABIjCgRwaW5nGA8gASgLMhMuZW52ZWxvcGVkYi52MS5QaW5nSAASJQoFaGVsbG8YECABKAsyFC5lbnZlbG9wZWRiLnYxLkhlbGxvSAASMgoMb3Blbl9zZXNzaW9uGBEgASgLMhouZW52ZWxvcGVkYi52MS5PcGVuU2Vzc2lvbkgAEjQKDWNsb3NlX3Nlc3Npb24YEiABKAsyGy5lbnZlbG9wZWRiLnYxLkNsb3NlU2Vzc2lvbkgAEiUKBXJlbGF5GBMgASgLMhQuZW52ZWxvcGVkYi52MS5SZWxheUgAEicKBmxpc3RlbhgUIAEoCzIVLmVudmVsb3BlZGIudjEuTGlzdGVuSAASLQoJc3Vic2NyaWJlGBUgASgLMhguZW52ZWxvcGVkYi52MS5TdWJzY3JpYmVIAEIGCgRib2R5IsgECghSZXNwb25zZRIKCgJpZBgBIAEoDRInCgZyZXN1bHQYAiABKAsyFS5lbnZlbG9wZWRiLnYxLlJlc3VsdEgAEiUKBWVycm9yGAMgASgLMhQuZW52ZWxvcGVkYi52MS5FcnJvckgAEjcKC3RyYW5zYWN0aW9uGAQgASgLMiAuZW52ZWxvcGVkYi52MS5UcmFuc2FjdGlvblJlc3VsdEgAEiMKBHBhZ2UYBSABKAsyEy5lbnZlbG9wZWRiLnYxLlBhZ2VIABIpCgdjaGFuZ2VzGAYgASgLMhYuZW52ZWxvcGVkYi52MS5DaGFuZ2VzSAASIwoEaGl0cxgHIAEoCzITLmVudmVsb3BlZGIudjEuSGl0c0gAEiUKBXJlcGx5GAggASgLMhQuZW52ZWxvcGVkYi52MS5WYWx1ZUgAEiMKBHBvbmcYCSABKAsyEy5lbnZlbG9wZWRiLnYxLlBvbmdIABIpCgd3ZWxjb21lGAogASgLMhYuZW52ZWxvcGVkYi52MS5XZWxjb21lSAASLAoJc2hhcmRfbWFwGAsgASgLMhcuZW52ZWxvcGVkYi52MS5TaGFyZE1hcEgAEikKB3JlbGF5ZWQYDCABKAsyFi5lbnZlbG9wZWRiLnYxLlJlbGF5ZWRIABItCglwdWJsaXNoZWQYDSABKAsyGC5lbnZlbG9wZWRiLnYxLlB1Ymxpc2hlZEgAEisKCG1lc3NhZ2VzGA4gASgLMhcuZW52ZWxvcGVkYi52MS5NZXNzYWdlc0gAQgYKBGJvZHkioAEKBUhlbGxvEg8KB3ZlcnNpb24YASABKA0SEAoIZmVhdHVyZXMYAiADKAkSDAoEdXNlchgDIAEoCRIVCghwYXNzd29yZBgEIAEoDEgAiAEBEhMKC2NsaWVudF9uYW1lGAUgASgJEhQKDGxpYnJhcnlfbmFtZRgGIAEoCRIXCg9saWJyYXJ5X3ZlcnNpb24YByABKAlCCwoJX3Bhc3N3b3JkIqQBCgdXZWxjb21lEg8KB3ZlcnNpb24YASABKA0SEAoIZmVhdHVyZXMYAiADKAkSDAoEdXNlchgDIAEoCRIPCgdub2RlX2lkGAQgASgNEioKCXNoYXJkX21hcBgFIAEoCzIXLmVudmVsb3BlZGIudjEuU2hhcmRNYXASGQoRcmVxdWVzdF9ieXRlc19tYXgYBiABKA0SEAoIaWRlbnRpdHkYByABKAQifQoIU2hhcmRNYXASIgoFbm9kZXMYASADKAsyEy5lbnZlbG9wZWRiLnYxLk5vZGUSJAoGc2hhcmRzGAIgAygLMhQuZW52ZWxvcGVkYi52MS5TaGFyZBInCgdsaW5lYWdlGAMgASgLMhYuZW52ZWxvcGVkYi52MS5MaW5lYWdlIlMKB0xpbmVhZ2USDwoHaGlzdG9yeRgBIAEoCRIRCglhbmNlc3RvcnMYAiADKAkSEAoIc3RhbmRieXMYAyADKAkSEgoKaXNfc3RhbmRieRgEIAEoCCJACgROb2RlEgoKAmlkGAEgASgNEgwKBGhvc3QYAiABKAkSDAoEcG9ydBgDIAEoDRIQCghpZGVudGl0eRgEIAEoBCIrCgVTaGFyZBISCgpmaXJzdF9zbG90GAEgASgNEg4KBmxlYWRlchgCIAEoDSIGCgRQaW5nIgYKBFBvbmciCAoGQ2FuY2VsIhsKBkNyZWRpdBIRCglyZXNwb25zZXMYASABKA0ibQoFRXJyb3ISJgoEY29kZRgBIAEoDjIYLmVudmVsb3BlZGIudjEuRXJyb3JDb2RlEg8KB21lc3NhZ2UYAiABKAkSGAoQbWF5X2hhdmVfYXBwbGllZBgDIAEoCBIRCglyZXRyeWFibGUYBCABKAgiHgoLT3BlblNlc3Npb24SDwoHaWRsZV9tcxgBIAEoDSIfCgxDbG9zZVNlc3Npb24SDwoHc2Vzc2lvbhgBIAEoBCJHCgRPbmNlEg8KB3Nlc3Npb24YASABKAQSDAoEbGFuZRgCIAEoDRIOCgZudW1iZXIYAyABKAQSEAoIcmVwZWF0ZWQYBCABKAgiYAoLQ29uc2lzdGVuY3kSJwoFbGV2ZWwYASABKA4yGC5lbnZlbG9wZWRiLnYxLlJlYWRMZXZlbBISCgptYXhfYWdlX21zGAIgASgNEhQKDG1pbl9yZXZpc2lvbhgDIAEoBCKVBQoJT3BlcmF0aW9uEg4KBmJ1Y2tldBgBIAEoCRILCgNrZXkYAiABKAwSIQoDZ2V0GAMgASgLMhIuZW52ZWxvcGVkYi52MS5HZXRIABIhCgNwdXQYBCABKAsyEi5lbnZlbG9wZWRiLnYxLlB1dEgAEicKBmRlbGV0ZRgFIAEoCzIVLmVudmVsb3BlZGIudjEuRGVsZXRlSAASLQoJaW5jcmVtZW50GAYgASgLMhguZW52ZWxvcGVkYi52MS5JbmNyZW1lbnRIABInCgZleHBpcmUYByABKAsyFS5lbnZlbG9wZWRiLnYxLkV4cGlyZUgAEjEKDHRpbWVfdG9fbGl2ZRgIIAEoCzIZLmVudmVsb3BlZGIudjEuVGltZVRvTGl2ZUgAEioKCGpzb25fZ2V0GAkgASgLMhYuZW52ZWxvcGVkYi52MS5Kc29uR2V0SAASKgoIanNvbl9zZXQYCiABKAsyFi5lbnZlbG9wZWRiLnYxLkpzb25TZXRIABIwCgtqc29uX2RlbGV0ZRgLIAEoCzIZLmVudmVsb3BlZGIudjEuSnNvbkRlbGV0ZUgAEi4KCnZlY3Rvcl9hZGQYDCABKAsyGC5lbnZlbG9wZWRiLnYxLlZlY3RvckFkZEgAEjQKDXZlY3Rvcl9yZW1vdmUYDSABKAsyGy5lbnZlbG9wZWRiLnYxLlZlY3RvclJlbW92ZUgAEicKBmV4aXN0cxgOIAEoCzIVLmVudmVsb3BlZGIudjEuRXhpc3RzSAASKwoIcmV2aXNpb24YDyABKAsyFy5lbnZlbG9wZWRiLnYxLlJldmlzaW9uSAASIwoEZWRpdBgQIAEoCzITLmVudmVsb3BlZGIudjEuRWRpdEgAQgYKBGtpbmQiRQoGUmVzdWx0EgoKAm9rGAEgASgIEg0KBXZhbHVlGAIgASgMEhAKCHJldmlzaW9uGAMgASgEEg4KBm51bWJlchgEIAEoEiIFCgNHZXQiCAoGRXhpc3RzIgoKCFJldmlzaW9uIhUKBEVkaXQSDQoFd29yZHMYASADKAwikQEKA1B1dBINCgV2YWx1ZRgBIAEoDBIOCgZ0dGxfbXMYAiABKAQSFQoLaWZfcmV2aXNpb24YAyABKARIABISCghpZl92YWx1ZRgEIAEoDEgAEhMKCWlmX2V4aXN0cxgFIAEoCEgAEhMKBnRpY2tldBgGIAEoDEgBiAEBQgsKCWNvbmRpdGlvbkIJCgdfdGlja2V0IggKBkRlbGV0ZSIXCglJbmNyZW1lbnQSCgoCYnkYASABKBIiGAoGRXhwaXJlEg4KBnR0bF9tcxgBIAEoBCIMCgpUaW1lVG9MaXZlIhcKB0pzb25HZXQSDAoEcGF0aBgBIAEoCSIlCgdKc29uU2V0EgwKBHBhdGgYASABKAkSDAoEanNvbhgCIAEoDCIaCgpKc29uRGVsZXRlEgwKBHBhdGgYASABKAkiQAoJVmVjdG9yQWRkEg8KB2VsZW1lbnQYASABKAwSDgoGdmVjdG9yGAIgAygCEhIKCmF0dHJpYnV0ZXMYAyABKAwiHwoMVmVjdG9yUmVtb3ZlEg8KB2VsZW1lbnQYASABKAwiJwoHR2V0TWFueRIOCgZidWNrZXQYASABKAkSDAoEa2V5cxgCIAMoDCJMCgtBd2FpdENoYW5nZRIOCgZidWNrZXQYASABKAkSCwoDa2V5GAIgASgMEhAKCHJldmlzaW9uGAMgASgEEg4KBnRpY2tldBgEIAEoDCKJAQoLVHJhbnNhY3Rpb24SJAoGZ3VhcmRzGAEgAygLMhQuZW52ZWxvcGVkYi52MS5HdWFyZBIpCgdzdWNjZXNzGAIgAygLMhguZW52ZWxvcGVkYi52MS5PcGVyYXRpb24SKQoHZmFpbHVyZRgDIAMoCzIYLmVudmVsb3BlZGIudjEuT3BlcmF0aW9uIpUBCgVHdWFyZBIOCgZidWNrZXQYASABKAkSCwoDa2V5GAIgASgMEi0KCmNvbXBhcmlzb24YAyABKA4yGS5lbnZlbG9wZWRiLnYxLkNvbXBhcmlzb24SEgoIcmV2aXNpb24YBCABKARIABIPCgV2YWx1ZRgFIAEoDEgAEhAKCHVudGlsX21zGAYgASgEQgkKB29wZXJhbmQiTgoRVHJhbnNhY3Rpb25SZXN1bHQSEQoJc3VjY2VlZGVkGAEgASgIEiYKB3Jlc3VsdHMYAiADKAsyFS5lbnZlbG9wZWRiLnYxLlJlc3VsdCKCAQoEU2NhbhIOCgZidWNrZXQYASABKAkSDQoFc3RhcnQYAiABKAwSEAoDZW5kGAMgASgMSACIAQESDgoGcHJlZml4GAQgASgMEg8KB3JldmVyc2UYBSABKAgSEQoJa2V5c19vbmx5GAYgASgIEg0KBWxpbWl0GAcgASgNQgYKBF9lbmQiSQoEUGFnZRIlCgdlbnRyaWVzGAEgAygLMhQuZW52ZWxvcGVkYi52MS5FbnRyeRIRCgRuZXh0GAIgASgMSACIAQFCBwoFX25leHQiMgoFRW50cnkSCwoDa2V5GAEgASgMEhIKBXZhbHVlGAIgASgMSACIAQFCCAoGX3ZhbHVlIjgKBEZlZWQSDgoGYnVja2V0GAEgASgJEg4KBnByZWZpeBgCIAEoDBIQCghwb3NpdGlvbhgDIAEoCSJDCgdDaGFuZ2VzEiYKB2NoYW5nZXMYASADKAsyFS5lbnZlbG9wZWRiLnYxLkNoYW5nZRIQCghwb3NpdGlvbhgCIAEoCSJzCgZDaGFuZ2USJwoEdHlwZRgBIAEoDjIZLmVudmVsb3BlZGIudjEuQ2hhbmdlVHlwZRILCgNrZXkYAiABKAwSDQoFdmFsdWUYAyABKAwSEAoIcmV2aXNpb24YBCABKAQSEgoKY29sbGVjdGlvbhgFIAEoCSIvCglTdWJzY3JpYmUSEAoIY2hhbm5lbHMYASADKAwSEAoIcGF0dGVybnMYAiABKAgiOwoITWVzc2FnZXMSLwoIbWVzc2FnZXMYASADKAsyHS5lbnZlbG9wZWRiLnYxLkNoYW5uZWxNZXNzYWdlIjIKDkNoYW5uZWxNZXNzYWdlEg8KB2NoYW5uZWwYASABKAwSDwoHcGF5bG9hZBgCIAEoDCKWAQoMVmVjdG9yU2VhcmNoEg4KBmJ1Y2tldBgBIAEoCRINCgNrZXkYAiABKAxIABIPCgVpbmRleBgDIAEoCUgAEg4KBnZlY3RvchgEIAMoAhINCgVjb3VudBgFIAEoDRIOCgZmaWx0ZXIYBiABKAkSDgoGZWZmb3J0GAcgASgNEg0KBWV4YWN0GAggASgIQggKBnNvdXJjZSIoCgRIaXRzEiAKBGhpdHMYASADKAsyEi5lbnZlbG9wZWRiLnYxLkhpdCIxCgNIaXQSDAoEbmFtZRgBIAEoDBINCgVzY29yZRgCIAEoARINCgV2YWx1ZRgDIAEoDCI5CgdDb21tYW5kEg4KBmJ1Y2tldBgBIAEoCRINCgV3b3JkcxgCIAMoDBIPCgd3YWl0X21zGAMgASgNItYBCgVWYWx1ZRIOCgRkYXRhGAEgASgMSAASDgoEdGV4dBgCIAEoCUgAEhEKB2ludGVnZXIYAyABKBJIABIOCgRyZWFsGAQgASgBSAASDgoEZmxhZxgFIAEoCEgAEiUKBGxpc3QYBiABKAsyFS5lbnZlbG9wZWRiLnYxLlZhbHVlc0gAEiQKA21hcBgHIAEoCzIVLmVudmVsb3BlZGIudjEuVmFsdWVzSAASJQoFZXJyb3IYCCABKAsyFC5lbnZlbG9wZWRiLnYxLkVycm9ySABCBgoEa2luZCItCgZWYWx1ZXMSIwoFaXRlbXMYASADKAsyFC5lbnZlbG9wZWRiLnYxLlZhbHVlItkBCgVSZWxheRIOCgZidWNrZXQYASABKAkSDQoFaW5wdXQYAiABKAwSDQoFcmVzcDMYAyABKAgSEAoIc3BhcmVfbXMYBCABKA0SEAoIc2V0dGluZ3MYBSABKAwSJwoHd2F0Y2hlZBgGIAMoCzIWLmVudmVsb3BlZGIudjEuV2F0Y2hlZBIPCgdzb3VyY2VzGAcgAygMEg4KBmFuY2hvchgIIAMoDBITCgtjaGVja3Nfb25seRgJIAEoCBIOCgZ0cmFja3MYCiABKAgSDwoHYXJyaXZhbBgLIAEoCSLJAQoHUmVsYXllZBIPCgdyZXBsaWVzGAEgAygMEioKBnN0YXR1cxgCIAEoDjIaLmVudmVsb3BlZGIudjEuUmVsYXlTdGF0dXMSDgoGYnVja2V0GAMgASgJEicKB3dhdGNoZWQYBCADKAsyFi5lbnZlbG9wZWRiLnYxLldhdGNoZWQSDgoGYW5jaG9yGAUgAygMEicKB3RvdWNoZWQYBiABKAsyFi5lbnZlbG9wZWRiLnYxLlRvdWNoZWQSDwoHYXJyaXZhbBgHIAEoCSI6CgdUb3VjaGVkEgwKBHJlYWQYASADKAwSDwoHd3JpdHRlbhgCIAMoDBIQCgh1bmxpc3RlZBgDIAEoCCJbCgdXYXRjaGVkEg4KBmJ1Y2tldBgBIAEoCRILCgNrZXkYAiABKAwSEAoIcmV2aXNpb24YAyABKAQSDwoHbWlzc2luZxgEIAEoCBIQCgh1bnRpbF9tcxgFIAEoBCIqCgZMaXN0ZW4SDwoHc3RhbmRieRgBIAEoCBIPCgdmb2xsb3dzGAIgASgIIkIKCVB1Ymxpc2hlZBIKCgJpZBgBIAEoCRINCgVzY29wZRgCIAEoCRIMCgRuYW1lGAMgASgMEgwKBHB1c2gYBCABKAwqtAMKCUVycm9yQ29kZRIaChZFUlJPUl9DT0RFX1VOU1BFQ0lGSUVEEAASFgoSRVJST1JfQ09ERV9JTlZBTElEEAESGQoVRVJST1JfQ09ERV9XUk9OR19UWVBFEAISFgoSRVJST1JfQ09ERV9BQk9SVEVEEAMSGgoWRVJST1JfQ09ERV9VTkFWQUlMQUJMRRAEEhkKFUVSUk9SX0NPREVfT1ZFUkxPQURFRBAFEh4KGkVSUk9SX0NPREVfVU5LTk9XTl9PVVRDT01FEAYSFgoSRVJST1JfQ09ERV9USU1FT1VUEAcSHgoaRVJST1JfQ09ERV9VTkFVVEhFTlRJQ0FURUQQCBIVChFFUlJPUl9DT0RFX0RFTklFRBAJEhkKFUVSUk9SX0NPREVfTk9fU0VTU0lPThAKEhsKF0VSUk9SX0NPREVfRkVFRF9FWFBJUkVEEAsSFQoRRVJST1JfQ09ERV9TQ1JJUFQQDBIZChVFUlJPUl9DT0RFX0NPUlJVUFRJT04QDRIXChNFUlJPUl9DT0RFX0lOVEVSTkFMEA4SFwoTRVJST1JfQ09ERV9QUk9UT0NPTBAPKlMKCVJlYWRMZXZlbBIaChZSRUFEX0xFVkVMX1VOU1BFQ0lGSUVEEAASFAoQUkVBRF9MRVZFTF9MRUFTRRABEhQKEFJFQURfTEVWRUxfU1RBTEUQAipvCgpDb21wYXJpc29uEhoKFkNPTVBBUklTT05fVU5TUEVDSUZJRUQQABIYChRDT01QQVJJU09OX05PVF9FUVVBTBABEhMKD0NPTVBBUklTT05fTEVTUxACEhYKEkNPTVBBUklTT05fR1JFQVRFUhADKmwKCkNoYW5nZVR5cGUSGwoXQ0hBTkdFX1RZUEVfVU5TUEVDSUZJRUQQABITCg9DSEFOR0VfVFlQRV9QVVQQARIWChJDSEFOR0VfVFlQRV9ERUxFVEUQAhIUChBDSEFOR0VfVFlQRV9EUk9QEAMqswEKC1JlbGF5U3RhdHVzEhwKGFJFTEFZX1NUQVRVU19VTlNQRUNJRklFRBAAEhoKFlJFTEFZX1NUQVRVU19USU1FRF9PVVQQARIXChNSRUxBWV9TVEFUVVNfU0lOR0xZEAISHgoaUkVMQVlfU1RBVFVTX05FRURTX1NPVVJDRVMQAxIZChVSRUxBWV9TVEFUVVNfQU5DSE9SRUQQBBIWChJSRUxBWV9TVEFUVVNfUElFQ0UQBWIGcHJvdG8z");
 
 /**
  * Every frame from a client holds one Request.
@@ -413,6 +413,11 @@ export type ShardMap = Message<"envelopedb.v1.ShardMap"> & {
    * @generated from field: repeated envelopedb.v1.Shard shards = 2;
    */
   shards: Shard[];
+
+  /**
+   * @generated from field: envelopedb.v1.Lineage lineage = 3;
+   */
+  lineage?: Lineage | undefined;
 };
 
 /**
@@ -421,6 +426,48 @@ export type ShardMap = Message<"envelopedb.v1.ShardMap"> & {
  */
 export const ShardMapSchema: GenMessage<ShardMap> = /*@__PURE__*/
   messageDesc(file_envelopedb_v1_envelopedb, 4);
+
+/**
+ * Lets a client find and recognize the cluster that takes this one's place.
+ *
+ * @generated from message envelopedb.v1.Lineage
+ */
+export type Lineage = Message<"envelopedb.v1.Lineage"> & {
+  /**
+   * Names this cluster. Empty until a standby or a backup has followed it, and at a node that has not heard of that yet.
+   *
+   * @generated from field: string history = 1;
+   */
+  history: string;
+
+  /**
+   * The histories of the clusters whose place this one has taken. Each may have further digits at its end.
+   *
+   * @generated from field: repeated string ancestors = 2;
+   */
+  ancestors: string[];
+
+  /**
+   * The nodes of its standbys, each as host:port.
+   *
+   * @generated from field: repeated string standbys = 3;
+   */
+  standbys: string[];
+
+  /**
+   * This node belongs to a standby.
+   *
+   * @generated from field: bool is_standby = 4;
+   */
+  isStandby: boolean;
+};
+
+/**
+ * Describes the message envelopedb.v1.Lineage.
+ * Use `create(LineageSchema)` to create a new message.
+ */
+export const LineageSchema: GenMessage<Lineage> = /*@__PURE__*/
+  messageDesc(file_envelopedb_v1_envelopedb, 5);
 
 /**
  * @generated from message envelopedb.v1.Node
@@ -454,7 +501,7 @@ export type Node = Message<"envelopedb.v1.Node"> & {
  * Use `create(NodeSchema)` to create a new message.
  */
 export const NodeSchema: GenMessage<Node> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 5);
+  messageDesc(file_envelopedb_v1_envelopedb, 6);
 
 /**
  * @generated from message envelopedb.v1.Shard
@@ -478,7 +525,7 @@ export type Shard = Message<"envelopedb.v1.Shard"> & {
  * Use `create(ShardSchema)` to create a new message.
  */
 export const ShardSchema: GenMessage<Shard> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 6);
+  messageDesc(file_envelopedb_v1_envelopedb, 7);
 
 /**
  * @generated from message envelopedb.v1.Ping
@@ -491,7 +538,7 @@ export type Ping = Message<"envelopedb.v1.Ping"> & {
  * Use `create(PingSchema)` to create a new message.
  */
 export const PingSchema: GenMessage<Ping> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 7);
+  messageDesc(file_envelopedb_v1_envelopedb, 8);
 
 /**
  * @generated from message envelopedb.v1.Pong
@@ -504,7 +551,7 @@ export type Pong = Message<"envelopedb.v1.Pong"> & {
  * Use `create(PongSchema)` to create a new message.
  */
 export const PongSchema: GenMessage<Pong> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 8);
+  messageDesc(file_envelopedb_v1_envelopedb, 9);
 
 /**
  * Ends a stream, or drops a call that has not started. It is not answered, and the call may not be either.
@@ -519,7 +566,7 @@ export type Cancel = Message<"envelopedb.v1.Cancel"> & {
  * Use `create(CancelSchema)` to create a new message.
  */
 export const CancelSchema: GenMessage<Cancel> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 9);
+  messageDesc(file_envelopedb_v1_envelopedb, 10);
 
 /**
  * Lets a stream send more responses. It is not answered.
@@ -538,7 +585,7 @@ export type Credit = Message<"envelopedb.v1.Credit"> & {
  * Use `create(CreditSchema)` to create a new message.
  */
 export const CreditSchema: GenMessage<Credit> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 10);
+  messageDesc(file_envelopedb_v1_envelopedb, 11);
 
 /**
  * @generated from message envelopedb.v1.Error
@@ -550,7 +597,7 @@ export type Error = Message<"envelopedb.v1.Error"> & {
   code: ErrorCode;
 
   /**
-   * For people. It may change.
+   * For people. It may change, except for "the cluster has moved to host:port,host:port", which ends a connection.
    *
    * @generated from field: string message = 2;
    */
@@ -576,7 +623,7 @@ export type Error = Message<"envelopedb.v1.Error"> & {
  * Use `create(ErrorSchema)` to create a new message.
  */
 export const ErrorSchema: GenMessage<Error> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 11);
+  messageDesc(file_envelopedb_v1_envelopedb, 12);
 
 /**
  * The result's `number` is the new session: an opaque, positive number of up to 63 bits.
@@ -597,7 +644,7 @@ export type OpenSession = Message<"envelopedb.v1.OpenSession"> & {
  * Use `create(OpenSessionSchema)` to create a new message.
  */
 export const OpenSessionSchema: GenMessage<OpenSession> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 12);
+  messageDesc(file_envelopedb_v1_envelopedb, 13);
 
 /**
  * @generated from message envelopedb.v1.CloseSession
@@ -614,7 +661,7 @@ export type CloseSession = Message<"envelopedb.v1.CloseSession"> & {
  * Use `create(CloseSessionSchema)` to create a new message.
  */
 export const CloseSessionSchema: GenMessage<CloseSession> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 13);
+  messageDesc(file_envelopedb_v1_envelopedb, 14);
 
 /**
  * @generated from message envelopedb.v1.Once
@@ -654,7 +701,7 @@ export type Once = Message<"envelopedb.v1.Once"> & {
  * Use `create(OnceSchema)` to create a new message.
  */
 export const OnceSchema: GenMessage<Once> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 14);
+  messageDesc(file_envelopedb_v1_envelopedb, 15);
 
 /**
  * @generated from message envelopedb.v1.Consistency
@@ -685,7 +732,7 @@ export type Consistency = Message<"envelopedb.v1.Consistency"> & {
  * Use `create(ConsistencySchema)` to create a new message.
  */
 export const ConsistencySchema: GenMessage<Consistency> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 15);
+  messageDesc(file_envelopedb_v1_envelopedb, 16);
 
 /**
  * A read or write of one key. In every message an empty bucket means `default`.
@@ -798,7 +845,7 @@ export type Operation = Message<"envelopedb.v1.Operation"> & {
  * Use `create(OperationSchema)` to create a new message.
  */
 export const OperationSchema: GenMessage<Operation> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 16);
+  messageDesc(file_envelopedb_v1_envelopedb, 17);
 
 /**
  * Each operation says which of these fields it sets.
@@ -832,7 +879,7 @@ export type Result = Message<"envelopedb.v1.Result"> & {
  * Use `create(ResultSchema)` to create a new message.
  */
 export const ResultSchema: GenMessage<Result> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 17);
+  messageDesc(file_envelopedb_v1_envelopedb, 18);
 
 /**
  * `ok`: the key exists, with this `value` and `revision`.
@@ -847,7 +894,7 @@ export type Get = Message<"envelopedb.v1.Get"> & {
  * Use `create(GetSchema)` to create a new message.
  */
 export const GetSchema: GenMessage<Get> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 18);
+  messageDesc(file_envelopedb_v1_envelopedb, 19);
 
 /**
  * `ok`: the key exists.
@@ -862,7 +909,7 @@ export type Exists = Message<"envelopedb.v1.Exists"> & {
  * Use `create(ExistsSchema)` to create a new message.
  */
 export const ExistsSchema: GenMessage<Exists> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 19);
+  messageDesc(file_envelopedb_v1_envelopedb, 20);
 
 /**
  * `ok`: the key exists, with this `revision`. Unlike Get, it also reads a collection's. Outside a transaction,
@@ -878,7 +925,7 @@ export type Revision = Message<"envelopedb.v1.Revision"> & {
  * Use `create(RevisionSchema)` to create a new message.
  */
 export const RevisionSchema: GenMessage<Revision> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 20);
+  messageDesc(file_envelopedb_v1_envelopedb, 21);
 
 /**
  * A command that writes named keys, for a transaction. The operation's key only routes it. The result is empty.
@@ -897,7 +944,7 @@ export type Edit = Message<"envelopedb.v1.Edit"> & {
  * Use `create(EditSchema)` to create a new message.
  */
 export const EditSchema: GenMessage<Edit> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 21);
+  messageDesc(file_envelopedb_v1_envelopedb, 22);
 
 /**
  * `ok`: the condition held, and the key has the new `revision`.
@@ -958,7 +1005,7 @@ export type Put = Message<"envelopedb.v1.Put"> & {
  * Use `create(PutSchema)` to create a new message.
  */
 export const PutSchema: GenMessage<Put> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 22);
+  messageDesc(file_envelopedb_v1_envelopedb, 23);
 
 /**
  * `ok`: the key existed.
@@ -973,7 +1020,7 @@ export type Delete = Message<"envelopedb.v1.Delete"> & {
  * Use `create(DeleteSchema)` to create a new message.
  */
 export const DeleteSchema: GenMessage<Delete> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 23);
+  messageDesc(file_envelopedb_v1_envelopedb, 24);
 
 /**
  * `number`: the sum. A missing key counts as 0.
@@ -992,7 +1039,7 @@ export type Increment = Message<"envelopedb.v1.Increment"> & {
  * Use `create(IncrementSchema)` to create a new message.
  */
 export const IncrementSchema: GenMessage<Increment> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 24);
+  messageDesc(file_envelopedb_v1_envelopedb, 25);
 
 /**
  * `ok`: the key exists; when an expiry is removed, that it had one.
@@ -1013,7 +1060,7 @@ export type Expire = Message<"envelopedb.v1.Expire"> & {
  * Use `create(ExpireSchema)` to create a new message.
  */
 export const ExpireSchema: GenMessage<Expire> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 25);
+  messageDesc(file_envelopedb_v1_envelopedb, 26);
 
 /**
  * `ok`: the key exists and expires in `number` milliseconds, or never if that is -1.
@@ -1028,7 +1075,7 @@ export type TimeToLive = Message<"envelopedb.v1.TimeToLive"> & {
  * Use `create(TimeToLiveSchema)` to create a new message.
  */
 export const TimeToLiveSchema: GenMessage<TimeToLive> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 26);
+  messageDesc(file_envelopedb_v1_envelopedb, 27);
 
 /**
  * `ok`: the key exists, and `value` is the JSON text of that part.
@@ -1047,7 +1094,7 @@ export type JsonGet = Message<"envelopedb.v1.JsonGet"> & {
  * Use `create(JsonGetSchema)` to create a new message.
  */
 export const JsonGetSchema: GenMessage<JsonGet> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 27);
+  messageDesc(file_envelopedb_v1_envelopedb, 28);
 
 /**
  * `ok` is always true.
@@ -1071,7 +1118,7 @@ export type JsonSet = Message<"envelopedb.v1.JsonSet"> & {
  * Use `create(JsonSetSchema)` to create a new message.
  */
 export const JsonSetSchema: GenMessage<JsonSet> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 28);
+  messageDesc(file_envelopedb_v1_envelopedb, 29);
 
 /**
  * `ok`: the part existed.
@@ -1090,7 +1137,7 @@ export type JsonDelete = Message<"envelopedb.v1.JsonDelete"> & {
  * Use `create(JsonDeleteSchema)` to create a new message.
  */
 export const JsonDeleteSchema: GenMessage<JsonDelete> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 29);
+  messageDesc(file_envelopedb_v1_envelopedb, 30);
 
 /**
  * Adds an element to the vector set at the key. `ok`: the element is new.
@@ -1121,7 +1168,7 @@ export type VectorAdd = Message<"envelopedb.v1.VectorAdd"> & {
  * Use `create(VectorAddSchema)` to create a new message.
  */
 export const VectorAddSchema: GenMessage<VectorAdd> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 30);
+  messageDesc(file_envelopedb_v1_envelopedb, 31);
 
 /**
  * `ok`: the element existed.
@@ -1140,7 +1187,7 @@ export type VectorRemove = Message<"envelopedb.v1.VectorRemove"> & {
  * Use `create(VectorRemoveSchema)` to create a new message.
  */
 export const VectorRemoveSchema: GenMessage<VectorRemove> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 31);
+  messageDesc(file_envelopedb_v1_envelopedb, 32);
 
 /**
  * Reads the keys at one moment. The page has an entry for each, in order and without the key.
@@ -1164,7 +1211,7 @@ export type GetMany = Message<"envelopedb.v1.GetMany"> & {
  * Use `create(GetManySchema)` to create a new message.
  */
 export const GetManySchema: GenMessage<GetMany> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 32);
+  messageDesc(file_envelopedb_v1_envelopedb, 33);
 
 /**
  * Like Get, but waits while the key has this revision (0: is missing). After at most 10 s it answers all the same.
@@ -1201,7 +1248,7 @@ export type AwaitChange = Message<"envelopedb.v1.AwaitChange"> & {
  * Use `create(AwaitChangeSchema)` to create a new message.
  */
 export const AwaitChangeSchema: GenMessage<AwaitChange> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 33);
+  messageDesc(file_envelopedb_v1_envelopedb, 34);
 
 /**
  * Runs `success` atomically if all guards hold, otherwise `failure`. It has at most 10,000 guards and operations.
@@ -1230,7 +1277,7 @@ export type Transaction = Message<"envelopedb.v1.Transaction"> & {
  * Use `create(TransactionSchema)` to create a new message.
  */
 export const TransactionSchema: GenMessage<Transaction> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 34);
+  messageDesc(file_envelopedb_v1_envelopedb, 35);
 
 /**
  * @generated from message envelopedb.v1.Guard
@@ -1286,7 +1333,7 @@ export type Guard = Message<"envelopedb.v1.Guard"> & {
  * Use `create(GuardSchema)` to create a new message.
  */
 export const GuardSchema: GenMessage<Guard> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 35);
+  messageDesc(file_envelopedb_v1_envelopedb, 36);
 
 /**
  * @generated from message envelopedb.v1.TransactionResult
@@ -1312,7 +1359,7 @@ export type TransactionResult = Message<"envelopedb.v1.TransactionResult"> & {
  * Use `create(TransactionResultSchema)` to create a new message.
  */
 export const TransactionResultSchema: GenMessage<TransactionResult> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 36);
+  messageDesc(file_envelopedb_v1_envelopedb, 37);
 
 /**
  * Streams the keys in [start, end) that begin with the prefix, in byte order.
@@ -1365,7 +1412,7 @@ export type Scan = Message<"envelopedb.v1.Scan"> & {
  * Use `create(ScanSchema)` to create a new message.
  */
 export const ScanSchema: GenMessage<Scan> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 37);
+  messageDesc(file_envelopedb_v1_envelopedb, 38);
 
 /**
  * @generated from message envelopedb.v1.Page
@@ -1389,7 +1436,7 @@ export type Page = Message<"envelopedb.v1.Page"> & {
  * Use `create(PageSchema)` to create a new message.
  */
 export const PageSchema: GenMessage<Page> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 38);
+  messageDesc(file_envelopedb_v1_envelopedb, 39);
 
 /**
  * @generated from message envelopedb.v1.Entry
@@ -1413,7 +1460,7 @@ export type Entry = Message<"envelopedb.v1.Entry"> & {
  * Use `create(EntrySchema)` to create a new message.
  */
 export const EntrySchema: GenMessage<Entry> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 39);
+  messageDesc(file_envelopedb_v1_envelopedb, 40);
 
 /**
  * Streams the changes of the keys that begin with the prefix. The first response comes at once, even without a change.
@@ -1444,7 +1491,7 @@ export type Feed = Message<"envelopedb.v1.Feed"> & {
  * Use `create(FeedSchema)` to create a new message.
  */
 export const FeedSchema: GenMessage<Feed> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 40);
+  messageDesc(file_envelopedb_v1_envelopedb, 41);
 
 /**
  * @generated from message envelopedb.v1.Changes
@@ -1468,7 +1515,7 @@ export type Changes = Message<"envelopedb.v1.Changes"> & {
  * Use `create(ChangesSchema)` to create a new message.
  */
 export const ChangesSchema: GenMessage<Changes> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 41);
+  messageDesc(file_envelopedb_v1_envelopedb, 42);
 
 /**
  * @generated from message envelopedb.v1.Change
@@ -1507,7 +1554,7 @@ export type Change = Message<"envelopedb.v1.Change"> & {
  * Use `create(ChangeSchema)` to create a new message.
  */
 export const ChangeSchema: GenMessage<Change> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 42);
+  messageDesc(file_envelopedb_v1_envelopedb, 43);
 
 /**
  * Streams the messages that are published from now on. The first response, and no other, is empty. If the node may have
@@ -1534,7 +1581,7 @@ export type Subscribe = Message<"envelopedb.v1.Subscribe"> & {
  * Use `create(SubscribeSchema)` to create a new message.
  */
 export const SubscribeSchema: GenMessage<Subscribe> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 43);
+  messageDesc(file_envelopedb_v1_envelopedb, 44);
 
 /**
  * @generated from message envelopedb.v1.Messages
@@ -1551,7 +1598,7 @@ export type Messages = Message<"envelopedb.v1.Messages"> & {
  * Use `create(MessagesSchema)` to create a new message.
  */
 export const MessagesSchema: GenMessage<Messages> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 44);
+  messageDesc(file_envelopedb_v1_envelopedb, 45);
 
 /**
  * @generated from message envelopedb.v1.ChannelMessage
@@ -1573,7 +1620,7 @@ export type ChannelMessage = Message<"envelopedb.v1.ChannelMessage"> & {
  * Use `create(ChannelMessageSchema)` to create a new message.
  */
 export const ChannelMessageSchema: GenMessage<ChannelMessage> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 45);
+  messageDesc(file_envelopedb_v1_envelopedb, 46);
 
 /**
  * @generated from message envelopedb.v1.VectorSearch
@@ -1644,7 +1691,7 @@ export type VectorSearch = Message<"envelopedb.v1.VectorSearch"> & {
  * Use `create(VectorSearchSchema)` to create a new message.
  */
 export const VectorSearchSchema: GenMessage<VectorSearch> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 46);
+  messageDesc(file_envelopedb_v1_envelopedb, 47);
 
 /**
  * @generated from message envelopedb.v1.Hits
@@ -1663,7 +1710,7 @@ export type Hits = Message<"envelopedb.v1.Hits"> & {
  * Use `create(HitsSchema)` to create a new message.
  */
 export const HitsSchema: GenMessage<Hits> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 47);
+  messageDesc(file_envelopedb_v1_envelopedb, 48);
 
 /**
  * @generated from message envelopedb.v1.Hit
@@ -1694,7 +1741,7 @@ export type Hit = Message<"envelopedb.v1.Hit"> & {
  * Use `create(HitSchema)` to create a new message.
  */
 export const HitSchema: GenMessage<Hit> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 48);
+  messageDesc(file_envelopedb_v1_envelopedb, 49);
 
 /**
  * A command of docs/commands.md, as its words. Those that change the connection's state are refused.
@@ -1725,7 +1772,7 @@ export type Command = Message<"envelopedb.v1.Command"> & {
  * Use `create(CommandSchema)` to create a new message.
  */
 export const CommandSchema: GenMessage<Command> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 49);
+  messageDesc(file_envelopedb_v1_envelopedb, 50);
 
 /**
  * A reply in the shape that RESP3 gives it. Without a kind it is null.
@@ -1798,7 +1845,7 @@ export type Value = Message<"envelopedb.v1.Value"> & {
  * Use `create(ValueSchema)` to create a new message.
  */
 export const ValueSchema: GenMessage<Value> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 50);
+  messageDesc(file_envelopedb_v1_envelopedb, 51);
 
 /**
  * @generated from message envelopedb.v1.Values
@@ -1815,7 +1862,7 @@ export type Values = Message<"envelopedb.v1.Values"> & {
  * Use `create(ValuesSchema)` to create a new message.
  */
 export const ValuesSchema: GenMessage<Values> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 51);
+  messageDesc(file_envelopedb_v1_envelopedb, 52);
 
 /**
  * Executes commands of a Redis client in order, as on a new connection with this state. With `once`, all its writes take
@@ -1903,7 +1950,7 @@ export type Relay = Message<"envelopedb.v1.Relay"> & {
  * Use `create(RelaySchema)` to create a new message.
  */
 export const RelaySchema: GenMessage<Relay> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 52);
+  messageDesc(file_envelopedb_v1_envelopedb, 53);
 
 /**
  * @generated from message envelopedb.v1.Relayed
@@ -1956,7 +2003,7 @@ export type Relayed = Message<"envelopedb.v1.Relayed"> & {
  * Use `create(RelayedSchema)` to create a new message.
  */
 export const RelayedSchema: GenMessage<Relayed> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 53);
+  messageDesc(file_envelopedb_v1_envelopedb, 54);
 
 /**
  * The keys that the scripts of a relay have read and written.
@@ -1987,7 +2034,7 @@ export type Touched = Message<"envelopedb.v1.Touched"> & {
  * Use `create(TouchedSchema)` to create a new message.
  */
 export const TouchedSchema: GenMessage<Touched> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 54);
+  messageDesc(file_envelopedb_v1_envelopedb, 55);
 
 /**
  * @generated from message envelopedb.v1.Watched
@@ -2028,7 +2075,7 @@ export type Watched = Message<"envelopedb.v1.Watched"> & {
  * Use `create(WatchedSchema)` to create a new message.
  */
 export const WatchedSchema: GenMessage<Watched> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 55);
+  messageDesc(file_envelopedb_v1_envelopedb, 56);
 
 /**
  * Streams the messages of this connection's subscriptions, which Relay makes. The first response is empty. It needs no credit.
@@ -2043,6 +2090,14 @@ export type Listen = Message<"envelopedb.v1.Listen"> & {
    * @generated from field: bool standby = 1;
    */
   standby: boolean;
+
+  /**
+   * In a planned switch, the node sends a last response with the scope "moved", whose name lists the successor's addresses. The
+   * client closes the connection once it has subscribed there. Without this, the connection ends when the cluster retires.
+   *
+   * @generated from field: bool follows = 2;
+   */
+  follows: boolean;
 };
 
 /**
@@ -2050,7 +2105,7 @@ export type Listen = Message<"envelopedb.v1.Listen"> & {
  * Use `create(ListenSchema)` to create a new message.
  */
 export const ListenSchema: GenMessage<Listen> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 56);
+  messageDesc(file_envelopedb_v1_envelopedb, 57);
 
 /**
  * @generated from message envelopedb.v1.Published
@@ -2088,7 +2143,7 @@ export type Published = Message<"envelopedb.v1.Published"> & {
  * Use `create(PublishedSchema)` to create a new message.
  */
 export const PublishedSchema: GenMessage<Published> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 57);
+  messageDesc(file_envelopedb_v1_envelopedb, 58);
 
 /**
  * @generated from enum envelopedb.v1.ErrorCode

@@ -14,12 +14,20 @@ export class ProxyRig extends ShardRig {
   constructor(shards = 1, options: Partial<ProxyOptions> = {}, nodes = 3) {
     super(nodes);
     if (shards > 1) this.operate(`SHARD SPLIT INTO ${shards}`);
-    this.proxy = new RedisProxy({
+    this.proxy = this.addProxy('proxy', options, this.process);
+  }
+
+  addProxy(
+    host: string,
+    options: Partial<ProxyOptions> = {},
+    process = new SimProcess(host, this.scheduler),
+  ): RedisProxy {
+    return new RedisProxy({
       nodes: [{ host: 'node1', port: 9000 }],
-      listen: [{ host: 'proxy', port: 9000 }],
-      network: this.network.attach(this.process, 'proxy'),
-      clock: new SimClock(this.scheduler, this.process, { offsetMs: 0, driftPpm: 0 }),
-      random: new SimRandom('proxy'),
+      listen: [{ host, port: 9000 }],
+      network: this.network.attach(process, host),
+      clock: new SimClock(this.scheduler, process, { offsetMs: 0, driftPpm: 0 }),
+      random: new SimRandom(host),
       logger: silentLogger,
       onFailure: (error) => {
         throw error;
@@ -28,8 +36,8 @@ export class ProxyRig extends ShardRig {
     });
   }
 
-  application(): ShardClient {
-    return new ShardClient(this, 'proxy');
+  application(host = 'proxy'): ShardClient {
+    return new ShardClient(this, host);
   }
 
   /** Kills and restarts each node in turn. */

@@ -131,6 +131,19 @@ pub struct ShardMap {
     pub nodes: ::prost::alloc::vec::Vec<Node>,
     #[prost(message, repeated, tag = "2")]
     pub shards: ::prost::alloc::vec::Vec<Shard>,
+    #[prost(message, optional, tag = "3")]
+    pub lineage: ::core::option::Option<Lineage>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Lineage {
+    #[prost(string, tag = "1")]
+    pub history: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "2")]
+    pub ancestors: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(string, repeated, tag = "3")]
+    pub standbys: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(bool, tag = "4")]
+    pub is_standby: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Node {
@@ -621,6 +634,8 @@ pub struct Watched {
 pub struct Listen {
     #[prost(bool, tag = "1")]
     pub standby: bool,
+    #[prost(bool, tag = "2")]
+    pub follows: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Published {

@@ -10,6 +10,7 @@ import { Caller } from './caller.ts';
 import { Cluster } from './cluster.ts';
 import { DriverError } from './driver_error.ts';
 import { Engine } from './engine/engine.ts';
+import { KnownCluster } from './engine/known_cluster.ts';
 import { UINT32_MAX } from './engine/requests.ts';
 import type { DriverSeams } from './engine/seams.ts';
 import { type Bytes, bytesOf } from './key_space.ts';
@@ -70,7 +71,7 @@ export async function connect(url: string, options: ClusterOptions = NO_OPTIONS)
     random: new NodeRandom(),
   };
   const caller = new Caller(
-    new Engine({ ...settings, onMove() {} }, seams),
+    new Engine({ ...settings, cluster: new KnownCluster(parsed.addresses) }, seams),
     seams,
     options.timeoutMs ?? TIMEOUT_MS,
   );

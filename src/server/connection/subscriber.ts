@@ -31,6 +31,12 @@ export interface RelayedMessage {
 export type RelayedChange =
   { readonly scope: 'write'; readonly name: Uint8Array } | { readonly scope: 'flush' };
 
+/** The last word to a proxy in a planned switch. The name lists the successor's addresses. */
+export interface RelayedMove {
+  readonly scope: 'moved';
+  readonly name: Uint8Array;
+}
+
 /** Subscribers at the cluster port hear other keyspace events than those at the first. */
 export type Port = 'first' | 'cluster';
 
@@ -45,11 +51,13 @@ export class Subscriber {
     shard: new Map(),
   };
   /** Set if the connection is a proxy's. It takes each message in place of `push`. */
-  outlet: ((message: RelayedMessage | RelayedChange) => void) | null = null;
+  outlet: ((message: RelayedMessage | RelayedChange | RelayedMove) => void) | null = null;
   /** Set for a driver's subscription. It takes each message in place of `push`, and bounds what it keeps. */
   sink: ((message: Message) => void) | null = null;
   /** The proxy has the same subscriptions at another node, where they are counted. */
   isStandby = false;
+  /** The proxy takes the subscriptions to the cluster's successor. */
+  follows = false;
   /** The memory that the subscriptions are counted as. */
   bytes = 0;
   #parts: Uint8Array[] = [];

@@ -5,6 +5,7 @@ export { CLIENT_LIST } from './client_list/index.ts';
 export { CONFIG } from './config/index.ts';
 export { CURSORS } from './cursors/index.ts';
 export { EXPORTS } from './exports/index.ts';
+export { HANDOVER } from './handover/index.ts';
 export { INFO } from './info/index.ts';
 export { LATENCY } from './latency/index.ts';
 export { MAINTENANCE } from './maintenance/index.ts';

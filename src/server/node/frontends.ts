@@ -4,6 +4,7 @@ import type { Connection } from '../../io/network.ts';
 import type { PieceExchange } from '../cluster/piece_exchange.ts';
 import { BLOCKING } from '../features/blocking/index.ts';
 import { CURSORS } from '../features/cursors/index.ts';
+import { HANDOVER } from '../features/handover/index.ts';
 import { PUBSUB } from '../features/pubsub/index.ts';
 import type { RunningFeatures } from '../features/running_features.ts';
 import { SCRIPTS } from '../features/scripts/index.ts';
@@ -46,6 +47,7 @@ export function assembleFrontends(
     refusals,
     pubsub,
     notifications,
+    handover: features.stateOf(HANDOVER).handover,
     scripts,
     functions,
     cursors,

@@ -10,7 +10,7 @@ describe('a retired cluster', () => {
   function retired(successor: string): Stage {
     const stage = new Stage(2);
     const error = (message: string) =>
-      ({ case: 'error', value: { code: ErrorCode.UNAVAILABLE, message } }) as const;
+      ({ case: 'error', value: { code: ErrorCode.UNAVAILABLE, message, retryable: true } }) as const;
     const retirement = { successor: [successor], ids: [], isServing: true };
     stage.onRequest = (seen) => {
       if (seen.node === 2) return seen.answer(OK);

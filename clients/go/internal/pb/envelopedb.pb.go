@@ -1183,6 +1183,7 @@ type ShardMap struct {
 	Nodes []*Node                `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	// In slot order. The first begins at slot 0, and each ends where the next begins.
 	Shards        []*Shard `protobuf:"bytes,2,rep,name=shards,proto3" json:"shards,omitempty"`
+	Lineage       *Lineage `protobuf:"bytes,3,opt,name=lineage,proto3" json:"lineage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1231,6 +1232,86 @@ func (x *ShardMap) GetShards() []*Shard {
 	return nil
 }
 
+func (x *ShardMap) GetLineage() *Lineage {
+	if x != nil {
+		return x.Lineage
+	}
+	return nil
+}
+
+// Lets a client find and recognize the cluster that takes this one's place.
+type Lineage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names this cluster. Empty until a standby or a backup has followed it, and at a node that has not heard of that yet.
+	History string `protobuf:"bytes,1,opt,name=history,proto3" json:"history,omitempty"`
+	// The histories of the clusters whose place this one has taken. Each may have further digits at its end.
+	Ancestors []string `protobuf:"bytes,2,rep,name=ancestors,proto3" json:"ancestors,omitempty"`
+	// The nodes of its standbys, each as host:port.
+	Standbys []string `protobuf:"bytes,3,rep,name=standbys,proto3" json:"standbys,omitempty"`
+	// This node belongs to a standby.
+	IsStandby     bool `protobuf:"varint,4,opt,name=is_standby,json=isStandby,proto3" json:"is_standby,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Lineage) Reset() {
+	*x = Lineage{}
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Lineage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Lineage) ProtoMessage() {}
+
+func (x *Lineage) ProtoReflect() protoreflect.Message {
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Lineage.ProtoReflect.Descriptor instead.
+func (*Lineage) Descriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Lineage) GetHistory() string {
+	if x != nil {
+		return x.History
+	}
+	return ""
+}
+
+func (x *Lineage) GetAncestors() []string {
+	if x != nil {
+		return x.Ancestors
+	}
+	return nil
+}
+
+func (x *Lineage) GetStandbys() []string {
+	if x != nil {
+		return x.Standbys
+	}
+	return nil
+}
+
+func (x *Lineage) GetIsStandby() bool {
+	if x != nil {
+		return x.IsStandby
+	}
+	return false
+}
+
 type Node struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint32                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1244,7 +1325,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[5]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1337,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[5]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1350,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{5}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Node) GetId() uint32 {
@@ -1311,7 +1392,7 @@ type Shard struct {
 
 func (x *Shard) Reset() {
 	*x = Shard{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[6]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1323,7 +1404,7 @@ func (x *Shard) String() string {
 func (*Shard) ProtoMessage() {}
 
 func (x *Shard) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[6]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1336,7 +1417,7 @@ func (x *Shard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shard.ProtoReflect.Descriptor instead.
 func (*Shard) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{6}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Shard) GetFirstSlot() uint32 {
@@ -1361,7 +1442,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[7]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1373,7 +1454,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[7]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1386,7 +1467,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{7}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{8}
 }
 
 type Pong struct {
@@ -1397,7 +1478,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[8]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1409,7 +1490,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[8]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1422,7 +1503,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{8}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{9}
 }
 
 // Ends a stream, or drops a call that has not started. It is not answered, and the call may not be either.
@@ -1434,7 +1515,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[9]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1527,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[9]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1540,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{9}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{10}
 }
 
 // Lets a stream send more responses. It is not answered.
@@ -1472,7 +1553,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[10]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1565,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[10]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1578,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{10}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Credit) GetResponses() uint32 {
@@ -1510,7 +1591,7 @@ func (x *Credit) GetResponses() uint32 {
 type Error struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Code  ErrorCode              `protobuf:"varint,1,opt,name=code,proto3,enum=envelopedb.v1.ErrorCode" json:"code,omitempty"`
-	// For people. It may change.
+	// For people. It may change, except for "the cluster has moved to host:port,host:port", which ends a connection.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// The write may take effect, or may have done so. Otherwise it has changed nothing.
 	MayHaveApplied bool `protobuf:"varint,3,opt,name=may_have_applied,json=mayHaveApplied,proto3" json:"may_have_applied,omitempty"`
@@ -1522,7 +1603,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[11]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1534,7 +1615,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[11]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1547,7 +1628,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{11}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Error) GetCode() ErrorCode {
@@ -1589,7 +1670,7 @@ type OpenSession struct {
 
 func (x *OpenSession) Reset() {
 	*x = OpenSession{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[12]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1601,7 +1682,7 @@ func (x *OpenSession) String() string {
 func (*OpenSession) ProtoMessage() {}
 
 func (x *OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[12]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1614,7 +1695,7 @@ func (x *OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSession.ProtoReflect.Descriptor instead.
 func (*OpenSession) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{12}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OpenSession) GetIdleMs() uint32 {
@@ -1633,7 +1714,7 @@ type CloseSession struct {
 
 func (x *CloseSession) Reset() {
 	*x = CloseSession{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[13]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1645,7 +1726,7 @@ func (x *CloseSession) String() string {
 func (*CloseSession) ProtoMessage() {}
 
 func (x *CloseSession) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[13]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1658,7 +1739,7 @@ func (x *CloseSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSession.ProtoReflect.Descriptor instead.
 func (*CloseSession) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{13}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CloseSession) GetSession() uint64 {
@@ -1684,7 +1765,7 @@ type Once struct {
 
 func (x *Once) Reset() {
 	*x = Once{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[14]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1777,7 @@ func (x *Once) String() string {
 func (*Once) ProtoMessage() {}
 
 func (x *Once) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[14]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1790,7 @@ func (x *Once) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Once.ProtoReflect.Descriptor instead.
 func (*Once) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{14}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Once) GetSession() uint64 {
@@ -1753,7 +1834,7 @@ type Consistency struct {
 
 func (x *Consistency) Reset() {
 	*x = Consistency{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[15]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1765,7 +1846,7 @@ func (x *Consistency) String() string {
 func (*Consistency) ProtoMessage() {}
 
 func (x *Consistency) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[15]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1778,7 +1859,7 @@ func (x *Consistency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consistency.ProtoReflect.Descriptor instead.
 func (*Consistency) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{15}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Consistency) GetLevel() ReadLevel {
@@ -1830,7 +1911,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[16]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1842,7 +1923,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[16]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1855,7 +1936,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{16}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Operation) GetBucket() string {
@@ -2106,7 +2187,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[17]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2118,7 +2199,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[17]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2131,7 +2212,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{17}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Result) GetOk() bool {
@@ -2171,7 +2252,7 @@ type Get struct {
 
 func (x *Get) Reset() {
 	*x = Get{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[18]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2183,7 +2264,7 @@ func (x *Get) String() string {
 func (*Get) ProtoMessage() {}
 
 func (x *Get) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[18]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2196,7 +2277,7 @@ func (x *Get) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Get.ProtoReflect.Descriptor instead.
 func (*Get) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{18}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{19}
 }
 
 // `ok`: the key exists.
@@ -2208,7 +2289,7 @@ type Exists struct {
 
 func (x *Exists) Reset() {
 	*x = Exists{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[19]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2220,7 +2301,7 @@ func (x *Exists) String() string {
 func (*Exists) ProtoMessage() {}
 
 func (x *Exists) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[19]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2233,7 +2314,7 @@ func (x *Exists) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Exists.ProtoReflect.Descriptor instead.
 func (*Exists) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{19}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{20}
 }
 
 // `ok`: the key exists, with this `revision`. Unlike Get, it also reads a collection's. Outside a transaction,
@@ -2246,7 +2327,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[20]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2258,7 +2339,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[20]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2271,7 +2352,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{20}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{21}
 }
 
 // A command that writes named keys, for a transaction. The operation's key only routes it. The result is empty.
@@ -2284,7 +2365,7 @@ type Edit struct {
 
 func (x *Edit) Reset() {
 	*x = Edit{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[21]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2296,7 +2377,7 @@ func (x *Edit) String() string {
 func (*Edit) ProtoMessage() {}
 
 func (x *Edit) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[21]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2309,7 +2390,7 @@ func (x *Edit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Edit.ProtoReflect.Descriptor instead.
 func (*Edit) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{21}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Edit) GetWords() [][]byte {
@@ -2340,7 +2421,7 @@ type Put struct {
 
 func (x *Put) Reset() {
 	*x = Put{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[22]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2352,7 +2433,7 @@ func (x *Put) String() string {
 func (*Put) ProtoMessage() {}
 
 func (x *Put) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[22]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2365,7 +2446,7 @@ func (x *Put) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Put.ProtoReflect.Descriptor instead.
 func (*Put) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{22}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Put) GetValue() []byte {
@@ -2456,7 +2537,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[23]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2468,7 +2549,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[23]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2481,7 +2562,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{23}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{24}
 }
 
 // `number`: the sum. A missing key counts as 0.
@@ -2494,7 +2575,7 @@ type Increment struct {
 
 func (x *Increment) Reset() {
 	*x = Increment{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[24]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2587,7 @@ func (x *Increment) String() string {
 func (*Increment) ProtoMessage() {}
 
 func (x *Increment) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[24]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2600,7 @@ func (x *Increment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Increment.ProtoReflect.Descriptor instead.
 func (*Increment) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{24}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Increment) GetBy() int64 {
@@ -2540,7 +2621,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[25]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2552,7 +2633,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[25]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2565,7 +2646,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{25}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Expire) GetTtlMs() uint64 {
@@ -2584,7 +2665,7 @@ type TimeToLive struct {
 
 func (x *TimeToLive) Reset() {
 	*x = TimeToLive{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[26]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2596,7 +2677,7 @@ func (x *TimeToLive) String() string {
 func (*TimeToLive) ProtoMessage() {}
 
 func (x *TimeToLive) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[26]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2609,7 +2690,7 @@ func (x *TimeToLive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeToLive.ProtoReflect.Descriptor instead.
 func (*TimeToLive) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{26}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{27}
 }
 
 // `ok`: the key exists, and `value` is the JSON text of that part.
@@ -2622,7 +2703,7 @@ type JsonGet struct {
 
 func (x *JsonGet) Reset() {
 	*x = JsonGet{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[27]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2634,7 +2715,7 @@ func (x *JsonGet) String() string {
 func (*JsonGet) ProtoMessage() {}
 
 func (x *JsonGet) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[27]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2647,7 +2728,7 @@ func (x *JsonGet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JsonGet.ProtoReflect.Descriptor instead.
 func (*JsonGet) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{27}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JsonGet) GetPath() string {
@@ -2668,7 +2749,7 @@ type JsonSet struct {
 
 func (x *JsonSet) Reset() {
 	*x = JsonSet{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[28]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2680,7 +2761,7 @@ func (x *JsonSet) String() string {
 func (*JsonSet) ProtoMessage() {}
 
 func (x *JsonSet) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[28]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2693,7 +2774,7 @@ func (x *JsonSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JsonSet.ProtoReflect.Descriptor instead.
 func (*JsonSet) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{28}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JsonSet) GetPath() string {
@@ -2720,7 +2801,7 @@ type JsonDelete struct {
 
 func (x *JsonDelete) Reset() {
 	*x = JsonDelete{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[29]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2732,7 +2813,7 @@ func (x *JsonDelete) String() string {
 func (*JsonDelete) ProtoMessage() {}
 
 func (x *JsonDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[29]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2745,7 +2826,7 @@ func (x *JsonDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JsonDelete.ProtoReflect.Descriptor instead.
 func (*JsonDelete) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{29}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *JsonDelete) GetPath() string {
@@ -2768,7 +2849,7 @@ type VectorAdd struct {
 
 func (x *VectorAdd) Reset() {
 	*x = VectorAdd{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[30]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2780,7 +2861,7 @@ func (x *VectorAdd) String() string {
 func (*VectorAdd) ProtoMessage() {}
 
 func (x *VectorAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[30]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2793,7 +2874,7 @@ func (x *VectorAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VectorAdd.ProtoReflect.Descriptor instead.
 func (*VectorAdd) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{30}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *VectorAdd) GetElement() []byte {
@@ -2827,7 +2908,7 @@ type VectorRemove struct {
 
 func (x *VectorRemove) Reset() {
 	*x = VectorRemove{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[31]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2839,7 +2920,7 @@ func (x *VectorRemove) String() string {
 func (*VectorRemove) ProtoMessage() {}
 
 func (x *VectorRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[31]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2852,7 +2933,7 @@ func (x *VectorRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VectorRemove.ProtoReflect.Descriptor instead.
 func (*VectorRemove) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{31}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VectorRemove) GetElement() []byte {
@@ -2873,7 +2954,7 @@ type GetMany struct {
 
 func (x *GetMany) Reset() {
 	*x = GetMany{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[32]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2885,7 +2966,7 @@ func (x *GetMany) String() string {
 func (*GetMany) ProtoMessage() {}
 
 func (x *GetMany) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[32]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2898,7 +2979,7 @@ func (x *GetMany) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMany.ProtoReflect.Descriptor instead.
 func (*GetMany) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{32}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetMany) GetBucket() string {
@@ -2930,7 +3011,7 @@ type AwaitChange struct {
 
 func (x *AwaitChange) Reset() {
 	*x = AwaitChange{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[33]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2942,7 +3023,7 @@ func (x *AwaitChange) String() string {
 func (*AwaitChange) ProtoMessage() {}
 
 func (x *AwaitChange) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[33]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2955,7 +3036,7 @@ func (x *AwaitChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitChange.ProtoReflect.Descriptor instead.
 func (*AwaitChange) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{33}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AwaitChange) GetBucket() string {
@@ -2998,7 +3079,7 @@ type Transaction struct {
 
 func (x *Transaction) Reset() {
 	*x = Transaction{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[34]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3010,7 +3091,7 @@ func (x *Transaction) String() string {
 func (*Transaction) ProtoMessage() {}
 
 func (x *Transaction) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[34]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3023,7 +3104,7 @@ func (x *Transaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
 func (*Transaction) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{34}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Transaction) GetGuards() []*Guard {
@@ -3066,7 +3147,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[35]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3159,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[35]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3172,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{35}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Guard) GetBucket() string {
@@ -3177,7 +3258,7 @@ type TransactionResult struct {
 
 func (x *TransactionResult) Reset() {
 	*x = TransactionResult{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[36]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3189,7 +3270,7 @@ func (x *TransactionResult) String() string {
 func (*TransactionResult) ProtoMessage() {}
 
 func (x *TransactionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[36]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3202,7 +3283,7 @@ func (x *TransactionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionResult.ProtoReflect.Descriptor instead.
 func (*TransactionResult) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{36}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TransactionResult) GetSucceeded() bool {
@@ -3237,7 +3318,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[37]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3249,7 +3330,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[37]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3262,7 +3343,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{37}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Scan) GetBucket() string {
@@ -3325,7 +3406,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[38]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3337,7 +3418,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[38]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3350,7 +3431,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{38}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Page) GetEntries() []*Entry {
@@ -3378,7 +3459,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[39]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3390,7 +3471,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[39]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3403,7 +3484,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{39}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Entry) GetKey() []byte {
@@ -3433,7 +3514,7 @@ type Feed struct {
 
 func (x *Feed) Reset() {
 	*x = Feed{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[40]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3445,7 +3526,7 @@ func (x *Feed) String() string {
 func (*Feed) ProtoMessage() {}
 
 func (x *Feed) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[40]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3458,7 +3539,7 @@ func (x *Feed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feed.ProtoReflect.Descriptor instead.
 func (*Feed) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{40}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Feed) GetBucket() string {
@@ -3493,7 +3574,7 @@ type Changes struct {
 
 func (x *Changes) Reset() {
 	*x = Changes{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[41]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3505,7 +3586,7 @@ func (x *Changes) String() string {
 func (*Changes) ProtoMessage() {}
 
 func (x *Changes) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[41]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3518,7 +3599,7 @@ func (x *Changes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changes.ProtoReflect.Descriptor instead.
 func (*Changes) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{41}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Changes) GetChanges() []*Change {
@@ -3549,7 +3630,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[42]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3561,7 +3642,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[42]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3574,7 +3655,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{42}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Change) GetType() ChangeType {
@@ -3625,7 +3706,7 @@ type Subscribe struct {
 
 func (x *Subscribe) Reset() {
 	*x = Subscribe{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[43]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3637,7 +3718,7 @@ func (x *Subscribe) String() string {
 func (*Subscribe) ProtoMessage() {}
 
 func (x *Subscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[43]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3650,7 +3731,7 @@ func (x *Subscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribe.ProtoReflect.Descriptor instead.
 func (*Subscribe) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{43}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Subscribe) GetChannels() [][]byte {
@@ -3676,7 +3757,7 @@ type Messages struct {
 
 func (x *Messages) Reset() {
 	*x = Messages{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[44]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3688,7 +3769,7 @@ func (x *Messages) String() string {
 func (*Messages) ProtoMessage() {}
 
 func (x *Messages) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[44]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3701,7 +3782,7 @@ func (x *Messages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Messages.ProtoReflect.Descriptor instead.
 func (*Messages) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{44}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Messages) GetMessages() []*ChannelMessage {
@@ -3721,7 +3802,7 @@ type ChannelMessage struct {
 
 func (x *ChannelMessage) Reset() {
 	*x = ChannelMessage{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[45]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3733,7 +3814,7 @@ func (x *ChannelMessage) String() string {
 func (*ChannelMessage) ProtoMessage() {}
 
 func (x *ChannelMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[45]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3746,7 +3827,7 @@ func (x *ChannelMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelMessage.ProtoReflect.Descriptor instead.
 func (*ChannelMessage) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{45}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ChannelMessage) GetChannel() []byte {
@@ -3786,7 +3867,7 @@ type VectorSearch struct {
 
 func (x *VectorSearch) Reset() {
 	*x = VectorSearch{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[46]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3798,7 +3879,7 @@ func (x *VectorSearch) String() string {
 func (*VectorSearch) ProtoMessage() {}
 
 func (x *VectorSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[46]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3811,7 +3892,7 @@ func (x *VectorSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VectorSearch.ProtoReflect.Descriptor instead.
 func (*VectorSearch) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{46}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VectorSearch) GetBucket() string {
@@ -3909,7 +3990,7 @@ type Hits struct {
 
 func (x *Hits) Reset() {
 	*x = Hits{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3921,7 +4002,7 @@ func (x *Hits) String() string {
 func (*Hits) ProtoMessage() {}
 
 func (x *Hits) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3934,7 +4015,7 @@ func (x *Hits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hits.ProtoReflect.Descriptor instead.
 func (*Hits) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{47}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Hits) GetHits() []*Hit {
@@ -3957,7 +4038,7 @@ type Hit struct {
 
 func (x *Hit) Reset() {
 	*x = Hit{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3969,7 +4050,7 @@ func (x *Hit) String() string {
 func (*Hit) ProtoMessage() {}
 
 func (x *Hit) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3982,7 +4063,7 @@ func (x *Hit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hit.ProtoReflect.Descriptor instead.
 func (*Hit) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{48}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Hit) GetName() []byte {
@@ -4019,7 +4100,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4031,7 +4112,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4044,7 +4125,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{49}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Command) GetBucket() string {
@@ -4088,7 +4169,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4100,7 +4181,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4113,7 +4194,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{50}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Value) GetKind() isValue_Kind {
@@ -4259,7 +4340,7 @@ type Values struct {
 
 func (x *Values) Reset() {
 	*x = Values{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4271,7 +4352,7 @@ func (x *Values) String() string {
 func (*Values) ProtoMessage() {}
 
 func (x *Values) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4284,7 +4365,7 @@ func (x *Values) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Values.ProtoReflect.Descriptor instead.
 func (*Values) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{51}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Values) GetItems() []*Value {
@@ -4324,7 +4405,7 @@ type Relay struct {
 
 func (x *Relay) Reset() {
 	*x = Relay{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[52]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4336,7 +4417,7 @@ func (x *Relay) String() string {
 func (*Relay) ProtoMessage() {}
 
 func (x *Relay) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[52]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4349,7 +4430,7 @@ func (x *Relay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relay.ProtoReflect.Descriptor instead.
 func (*Relay) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{52}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Relay) GetBucket() string {
@@ -4447,7 +4528,7 @@ type Relayed struct {
 
 func (x *Relayed) Reset() {
 	*x = Relayed{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[53]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4459,7 +4540,7 @@ func (x *Relayed) String() string {
 func (*Relayed) ProtoMessage() {}
 
 func (x *Relayed) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[53]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4472,7 +4553,7 @@ func (x *Relayed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relayed.ProtoReflect.Descriptor instead.
 func (*Relayed) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{53}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Relayed) GetReplies() [][]byte {
@@ -4537,7 +4618,7 @@ type Touched struct {
 
 func (x *Touched) Reset() {
 	*x = Touched{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[54]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4549,7 +4630,7 @@ func (x *Touched) String() string {
 func (*Touched) ProtoMessage() {}
 
 func (x *Touched) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[54]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4562,7 +4643,7 @@ func (x *Touched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Touched.ProtoReflect.Descriptor instead.
 func (*Touched) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{54}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Touched) GetRead() [][]byte {
@@ -4601,7 +4682,7 @@ type Watched struct {
 
 func (x *Watched) Reset() {
 	*x = Watched{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[55]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4613,7 +4694,7 @@ func (x *Watched) String() string {
 func (*Watched) ProtoMessage() {}
 
 func (x *Watched) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[55]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4626,7 +4707,7 @@ func (x *Watched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watched.ProtoReflect.Descriptor instead.
 func (*Watched) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{55}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Watched) GetBucket() string {
@@ -4669,14 +4750,17 @@ func (x *Watched) GetUntilMs() uint64 {
 type Listen struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The subscriptions repeat those at another node, so PUBLISH and PUBSUB do not count them.
-	Standby       bool `protobuf:"varint,1,opt,name=standby,proto3" json:"standby,omitempty"`
+	Standby bool `protobuf:"varint,1,opt,name=standby,proto3" json:"standby,omitempty"`
+	// In a planned switch, the node sends a last response with the scope "moved", whose name lists the successor's addresses. The
+	// client closes the connection once it has subscribed there. Without this, the connection ends when the cluster retires.
+	Follows       bool `protobuf:"varint,2,opt,name=follows,proto3" json:"follows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Listen) Reset() {
 	*x = Listen{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[56]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4688,7 +4772,7 @@ func (x *Listen) String() string {
 func (*Listen) ProtoMessage() {}
 
 func (x *Listen) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[56]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4701,12 +4785,19 @@ func (x *Listen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listen.ProtoReflect.Descriptor instead.
 func (*Listen) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{56}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Listen) GetStandby() bool {
 	if x != nil {
 		return x.Standby
+	}
+	return false
+}
+
+func (x *Listen) GetFollows() bool {
+	if x != nil {
+		return x.Follows
 	}
 	return false
 }
@@ -4726,7 +4817,7 @@ type Published struct {
 
 func (x *Published) Reset() {
 	*x = Published{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[57]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4738,7 +4829,7 @@ func (x *Published) String() string {
 func (*Published) ProtoMessage() {}
 
 func (x *Published) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[57]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4751,7 +4842,7 @@ func (x *Published) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Published.ProtoReflect.Descriptor instead.
 func (*Published) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{57}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Published) GetId() string {
@@ -4846,10 +4937,17 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\anode_id\x18\x04 \x01(\rR\x06nodeId\x124\n" +
 	"\tshard_map\x18\x05 \x01(\v2\x17.envelopedb.v1.ShardMapR\bshardMap\x12*\n" +
 	"\x11request_bytes_max\x18\x06 \x01(\rR\x0frequestBytesMax\x12\x1a\n" +
-	"\bidentity\x18\a \x01(\x04R\bidentity\"c\n" +
+	"\bidentity\x18\a \x01(\x04R\bidentity\"\x95\x01\n" +
 	"\bShardMap\x12)\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x13.envelopedb.v1.NodeR\x05nodes\x12,\n" +
-	"\x06shards\x18\x02 \x03(\v2\x14.envelopedb.v1.ShardR\x06shards\"Z\n" +
+	"\x06shards\x18\x02 \x03(\v2\x14.envelopedb.v1.ShardR\x06shards\x120\n" +
+	"\alineage\x18\x03 \x01(\v2\x16.envelopedb.v1.LineageR\alineage\"|\n" +
+	"\aLineage\x12\x18\n" +
+	"\ahistory\x18\x01 \x01(\tR\ahistory\x12\x1c\n" +
+	"\tancestors\x18\x02 \x03(\tR\tancestors\x12\x1a\n" +
+	"\bstandbys\x18\x03 \x03(\tR\bstandbys\x12\x1d\n" +
+	"\n" +
+	"is_standby\x18\x04 \x01(\bR\tisStandby\"Z\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
@@ -5077,9 +5175,10 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x18\n" +
 	"\amissing\x18\x04 \x01(\bR\amissing\x12\x19\n" +
-	"\buntil_ms\x18\x05 \x01(\x04R\auntilMs\"\"\n" +
+	"\buntil_ms\x18\x05 \x01(\x04R\auntilMs\"<\n" +
 	"\x06Listen\x12\x18\n" +
-	"\astandby\x18\x01 \x01(\bR\astandby\"Y\n" +
+	"\astandby\x18\x01 \x01(\bR\astandby\x12\x18\n" +
+	"\afollows\x18\x02 \x01(\bR\afollows\"Y\n" +
 	"\tPublished\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x12\n" +
@@ -5140,7 +5239,7 @@ func file_envelopedb_v1_envelopedb_proto_rawDescGZIP() []byte {
 }
 
 var file_envelopedb_v1_envelopedb_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_envelopedb_v1_envelopedb_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_envelopedb_v1_envelopedb_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_envelopedb_v1_envelopedb_proto_goTypes = []any{
 	(ErrorCode)(0),            // 0: envelopedb.v1.ErrorCode
 	(ReadLevel)(0),            // 1: envelopedb.v1.ReadLevel
@@ -5152,135 +5251,137 @@ var file_envelopedb_v1_envelopedb_proto_goTypes = []any{
 	(*Hello)(nil),             // 7: envelopedb.v1.Hello
 	(*Welcome)(nil),           // 8: envelopedb.v1.Welcome
 	(*ShardMap)(nil),          // 9: envelopedb.v1.ShardMap
-	(*Node)(nil),              // 10: envelopedb.v1.Node
-	(*Shard)(nil),             // 11: envelopedb.v1.Shard
-	(*Ping)(nil),              // 12: envelopedb.v1.Ping
-	(*Pong)(nil),              // 13: envelopedb.v1.Pong
-	(*Cancel)(nil),            // 14: envelopedb.v1.Cancel
-	(*Credit)(nil),            // 15: envelopedb.v1.Credit
-	(*Error)(nil),             // 16: envelopedb.v1.Error
-	(*OpenSession)(nil),       // 17: envelopedb.v1.OpenSession
-	(*CloseSession)(nil),      // 18: envelopedb.v1.CloseSession
-	(*Once)(nil),              // 19: envelopedb.v1.Once
-	(*Consistency)(nil),       // 20: envelopedb.v1.Consistency
-	(*Operation)(nil),         // 21: envelopedb.v1.Operation
-	(*Result)(nil),            // 22: envelopedb.v1.Result
-	(*Get)(nil),               // 23: envelopedb.v1.Get
-	(*Exists)(nil),            // 24: envelopedb.v1.Exists
-	(*Revision)(nil),          // 25: envelopedb.v1.Revision
-	(*Edit)(nil),              // 26: envelopedb.v1.Edit
-	(*Put)(nil),               // 27: envelopedb.v1.Put
-	(*Delete)(nil),            // 28: envelopedb.v1.Delete
-	(*Increment)(nil),         // 29: envelopedb.v1.Increment
-	(*Expire)(nil),            // 30: envelopedb.v1.Expire
-	(*TimeToLive)(nil),        // 31: envelopedb.v1.TimeToLive
-	(*JsonGet)(nil),           // 32: envelopedb.v1.JsonGet
-	(*JsonSet)(nil),           // 33: envelopedb.v1.JsonSet
-	(*JsonDelete)(nil),        // 34: envelopedb.v1.JsonDelete
-	(*VectorAdd)(nil),         // 35: envelopedb.v1.VectorAdd
-	(*VectorRemove)(nil),      // 36: envelopedb.v1.VectorRemove
-	(*GetMany)(nil),           // 37: envelopedb.v1.GetMany
-	(*AwaitChange)(nil),       // 38: envelopedb.v1.AwaitChange
-	(*Transaction)(nil),       // 39: envelopedb.v1.Transaction
-	(*Guard)(nil),             // 40: envelopedb.v1.Guard
-	(*TransactionResult)(nil), // 41: envelopedb.v1.TransactionResult
-	(*Scan)(nil),              // 42: envelopedb.v1.Scan
-	(*Page)(nil),              // 43: envelopedb.v1.Page
-	(*Entry)(nil),             // 44: envelopedb.v1.Entry
-	(*Feed)(nil),              // 45: envelopedb.v1.Feed
-	(*Changes)(nil),           // 46: envelopedb.v1.Changes
-	(*Change)(nil),            // 47: envelopedb.v1.Change
-	(*Subscribe)(nil),         // 48: envelopedb.v1.Subscribe
-	(*Messages)(nil),          // 49: envelopedb.v1.Messages
-	(*ChannelMessage)(nil),    // 50: envelopedb.v1.ChannelMessage
-	(*VectorSearch)(nil),      // 51: envelopedb.v1.VectorSearch
-	(*Hits)(nil),              // 52: envelopedb.v1.Hits
-	(*Hit)(nil),               // 53: envelopedb.v1.Hit
-	(*Command)(nil),           // 54: envelopedb.v1.Command
-	(*Value)(nil),             // 55: envelopedb.v1.Value
-	(*Values)(nil),            // 56: envelopedb.v1.Values
-	(*Relay)(nil),             // 57: envelopedb.v1.Relay
-	(*Relayed)(nil),           // 58: envelopedb.v1.Relayed
-	(*Touched)(nil),           // 59: envelopedb.v1.Touched
-	(*Watched)(nil),           // 60: envelopedb.v1.Watched
-	(*Listen)(nil),            // 61: envelopedb.v1.Listen
-	(*Published)(nil),         // 62: envelopedb.v1.Published
+	(*Lineage)(nil),           // 10: envelopedb.v1.Lineage
+	(*Node)(nil),              // 11: envelopedb.v1.Node
+	(*Shard)(nil),             // 12: envelopedb.v1.Shard
+	(*Ping)(nil),              // 13: envelopedb.v1.Ping
+	(*Pong)(nil),              // 14: envelopedb.v1.Pong
+	(*Cancel)(nil),            // 15: envelopedb.v1.Cancel
+	(*Credit)(nil),            // 16: envelopedb.v1.Credit
+	(*Error)(nil),             // 17: envelopedb.v1.Error
+	(*OpenSession)(nil),       // 18: envelopedb.v1.OpenSession
+	(*CloseSession)(nil),      // 19: envelopedb.v1.CloseSession
+	(*Once)(nil),              // 20: envelopedb.v1.Once
+	(*Consistency)(nil),       // 21: envelopedb.v1.Consistency
+	(*Operation)(nil),         // 22: envelopedb.v1.Operation
+	(*Result)(nil),            // 23: envelopedb.v1.Result
+	(*Get)(nil),               // 24: envelopedb.v1.Get
+	(*Exists)(nil),            // 25: envelopedb.v1.Exists
+	(*Revision)(nil),          // 26: envelopedb.v1.Revision
+	(*Edit)(nil),              // 27: envelopedb.v1.Edit
+	(*Put)(nil),               // 28: envelopedb.v1.Put
+	(*Delete)(nil),            // 29: envelopedb.v1.Delete
+	(*Increment)(nil),         // 30: envelopedb.v1.Increment
+	(*Expire)(nil),            // 31: envelopedb.v1.Expire
+	(*TimeToLive)(nil),        // 32: envelopedb.v1.TimeToLive
+	(*JsonGet)(nil),           // 33: envelopedb.v1.JsonGet
+	(*JsonSet)(nil),           // 34: envelopedb.v1.JsonSet
+	(*JsonDelete)(nil),        // 35: envelopedb.v1.JsonDelete
+	(*VectorAdd)(nil),         // 36: envelopedb.v1.VectorAdd
+	(*VectorRemove)(nil),      // 37: envelopedb.v1.VectorRemove
+	(*GetMany)(nil),           // 38: envelopedb.v1.GetMany
+	(*AwaitChange)(nil),       // 39: envelopedb.v1.AwaitChange
+	(*Transaction)(nil),       // 40: envelopedb.v1.Transaction
+	(*Guard)(nil),             // 41: envelopedb.v1.Guard
+	(*TransactionResult)(nil), // 42: envelopedb.v1.TransactionResult
+	(*Scan)(nil),              // 43: envelopedb.v1.Scan
+	(*Page)(nil),              // 44: envelopedb.v1.Page
+	(*Entry)(nil),             // 45: envelopedb.v1.Entry
+	(*Feed)(nil),              // 46: envelopedb.v1.Feed
+	(*Changes)(nil),           // 47: envelopedb.v1.Changes
+	(*Change)(nil),            // 48: envelopedb.v1.Change
+	(*Subscribe)(nil),         // 49: envelopedb.v1.Subscribe
+	(*Messages)(nil),          // 50: envelopedb.v1.Messages
+	(*ChannelMessage)(nil),    // 51: envelopedb.v1.ChannelMessage
+	(*VectorSearch)(nil),      // 52: envelopedb.v1.VectorSearch
+	(*Hits)(nil),              // 53: envelopedb.v1.Hits
+	(*Hit)(nil),               // 54: envelopedb.v1.Hit
+	(*Command)(nil),           // 55: envelopedb.v1.Command
+	(*Value)(nil),             // 56: envelopedb.v1.Value
+	(*Values)(nil),            // 57: envelopedb.v1.Values
+	(*Relay)(nil),             // 58: envelopedb.v1.Relay
+	(*Relayed)(nil),           // 59: envelopedb.v1.Relayed
+	(*Touched)(nil),           // 60: envelopedb.v1.Touched
+	(*Watched)(nil),           // 61: envelopedb.v1.Watched
+	(*Listen)(nil),            // 62: envelopedb.v1.Listen
+	(*Published)(nil),         // 63: envelopedb.v1.Published
 }
 var file_envelopedb_v1_envelopedb_proto_depIdxs = []int32{
-	19, // 0: envelopedb.v1.Request.once:type_name -> envelopedb.v1.Once
-	20, // 1: envelopedb.v1.Request.consistency:type_name -> envelopedb.v1.Consistency
-	21, // 2: envelopedb.v1.Request.operation:type_name -> envelopedb.v1.Operation
-	39, // 3: envelopedb.v1.Request.transaction:type_name -> envelopedb.v1.Transaction
-	37, // 4: envelopedb.v1.Request.get_many:type_name -> envelopedb.v1.GetMany
-	38, // 5: envelopedb.v1.Request.await_change:type_name -> envelopedb.v1.AwaitChange
-	42, // 6: envelopedb.v1.Request.scan:type_name -> envelopedb.v1.Scan
-	45, // 7: envelopedb.v1.Request.feed:type_name -> envelopedb.v1.Feed
-	51, // 8: envelopedb.v1.Request.vector_search:type_name -> envelopedb.v1.VectorSearch
-	54, // 9: envelopedb.v1.Request.command:type_name -> envelopedb.v1.Command
-	15, // 10: envelopedb.v1.Request.credit:type_name -> envelopedb.v1.Credit
-	14, // 11: envelopedb.v1.Request.cancel:type_name -> envelopedb.v1.Cancel
-	12, // 12: envelopedb.v1.Request.ping:type_name -> envelopedb.v1.Ping
+	20, // 0: envelopedb.v1.Request.once:type_name -> envelopedb.v1.Once
+	21, // 1: envelopedb.v1.Request.consistency:type_name -> envelopedb.v1.Consistency
+	22, // 2: envelopedb.v1.Request.operation:type_name -> envelopedb.v1.Operation
+	40, // 3: envelopedb.v1.Request.transaction:type_name -> envelopedb.v1.Transaction
+	38, // 4: envelopedb.v1.Request.get_many:type_name -> envelopedb.v1.GetMany
+	39, // 5: envelopedb.v1.Request.await_change:type_name -> envelopedb.v1.AwaitChange
+	43, // 6: envelopedb.v1.Request.scan:type_name -> envelopedb.v1.Scan
+	46, // 7: envelopedb.v1.Request.feed:type_name -> envelopedb.v1.Feed
+	52, // 8: envelopedb.v1.Request.vector_search:type_name -> envelopedb.v1.VectorSearch
+	55, // 9: envelopedb.v1.Request.command:type_name -> envelopedb.v1.Command
+	16, // 10: envelopedb.v1.Request.credit:type_name -> envelopedb.v1.Credit
+	15, // 11: envelopedb.v1.Request.cancel:type_name -> envelopedb.v1.Cancel
+	13, // 12: envelopedb.v1.Request.ping:type_name -> envelopedb.v1.Ping
 	7,  // 13: envelopedb.v1.Request.hello:type_name -> envelopedb.v1.Hello
-	17, // 14: envelopedb.v1.Request.open_session:type_name -> envelopedb.v1.OpenSession
-	18, // 15: envelopedb.v1.Request.close_session:type_name -> envelopedb.v1.CloseSession
-	57, // 16: envelopedb.v1.Request.relay:type_name -> envelopedb.v1.Relay
-	61, // 17: envelopedb.v1.Request.listen:type_name -> envelopedb.v1.Listen
-	48, // 18: envelopedb.v1.Request.subscribe:type_name -> envelopedb.v1.Subscribe
-	22, // 19: envelopedb.v1.Response.result:type_name -> envelopedb.v1.Result
-	16, // 20: envelopedb.v1.Response.error:type_name -> envelopedb.v1.Error
-	41, // 21: envelopedb.v1.Response.transaction:type_name -> envelopedb.v1.TransactionResult
-	43, // 22: envelopedb.v1.Response.page:type_name -> envelopedb.v1.Page
-	46, // 23: envelopedb.v1.Response.changes:type_name -> envelopedb.v1.Changes
-	52, // 24: envelopedb.v1.Response.hits:type_name -> envelopedb.v1.Hits
-	55, // 25: envelopedb.v1.Response.reply:type_name -> envelopedb.v1.Value
-	13, // 26: envelopedb.v1.Response.pong:type_name -> envelopedb.v1.Pong
+	18, // 14: envelopedb.v1.Request.open_session:type_name -> envelopedb.v1.OpenSession
+	19, // 15: envelopedb.v1.Request.close_session:type_name -> envelopedb.v1.CloseSession
+	58, // 16: envelopedb.v1.Request.relay:type_name -> envelopedb.v1.Relay
+	62, // 17: envelopedb.v1.Request.listen:type_name -> envelopedb.v1.Listen
+	49, // 18: envelopedb.v1.Request.subscribe:type_name -> envelopedb.v1.Subscribe
+	23, // 19: envelopedb.v1.Response.result:type_name -> envelopedb.v1.Result
+	17, // 20: envelopedb.v1.Response.error:type_name -> envelopedb.v1.Error
+	42, // 21: envelopedb.v1.Response.transaction:type_name -> envelopedb.v1.TransactionResult
+	44, // 22: envelopedb.v1.Response.page:type_name -> envelopedb.v1.Page
+	47, // 23: envelopedb.v1.Response.changes:type_name -> envelopedb.v1.Changes
+	53, // 24: envelopedb.v1.Response.hits:type_name -> envelopedb.v1.Hits
+	56, // 25: envelopedb.v1.Response.reply:type_name -> envelopedb.v1.Value
+	14, // 26: envelopedb.v1.Response.pong:type_name -> envelopedb.v1.Pong
 	8,  // 27: envelopedb.v1.Response.welcome:type_name -> envelopedb.v1.Welcome
 	9,  // 28: envelopedb.v1.Response.shard_map:type_name -> envelopedb.v1.ShardMap
-	58, // 29: envelopedb.v1.Response.relayed:type_name -> envelopedb.v1.Relayed
-	62, // 30: envelopedb.v1.Response.published:type_name -> envelopedb.v1.Published
-	49, // 31: envelopedb.v1.Response.messages:type_name -> envelopedb.v1.Messages
+	59, // 29: envelopedb.v1.Response.relayed:type_name -> envelopedb.v1.Relayed
+	63, // 30: envelopedb.v1.Response.published:type_name -> envelopedb.v1.Published
+	50, // 31: envelopedb.v1.Response.messages:type_name -> envelopedb.v1.Messages
 	9,  // 32: envelopedb.v1.Welcome.shard_map:type_name -> envelopedb.v1.ShardMap
-	10, // 33: envelopedb.v1.ShardMap.nodes:type_name -> envelopedb.v1.Node
-	11, // 34: envelopedb.v1.ShardMap.shards:type_name -> envelopedb.v1.Shard
-	0,  // 35: envelopedb.v1.Error.code:type_name -> envelopedb.v1.ErrorCode
-	1,  // 36: envelopedb.v1.Consistency.level:type_name -> envelopedb.v1.ReadLevel
-	23, // 37: envelopedb.v1.Operation.get:type_name -> envelopedb.v1.Get
-	27, // 38: envelopedb.v1.Operation.put:type_name -> envelopedb.v1.Put
-	28, // 39: envelopedb.v1.Operation.delete:type_name -> envelopedb.v1.Delete
-	29, // 40: envelopedb.v1.Operation.increment:type_name -> envelopedb.v1.Increment
-	30, // 41: envelopedb.v1.Operation.expire:type_name -> envelopedb.v1.Expire
-	31, // 42: envelopedb.v1.Operation.time_to_live:type_name -> envelopedb.v1.TimeToLive
-	32, // 43: envelopedb.v1.Operation.json_get:type_name -> envelopedb.v1.JsonGet
-	33, // 44: envelopedb.v1.Operation.json_set:type_name -> envelopedb.v1.JsonSet
-	34, // 45: envelopedb.v1.Operation.json_delete:type_name -> envelopedb.v1.JsonDelete
-	35, // 46: envelopedb.v1.Operation.vector_add:type_name -> envelopedb.v1.VectorAdd
-	36, // 47: envelopedb.v1.Operation.vector_remove:type_name -> envelopedb.v1.VectorRemove
-	24, // 48: envelopedb.v1.Operation.exists:type_name -> envelopedb.v1.Exists
-	25, // 49: envelopedb.v1.Operation.revision:type_name -> envelopedb.v1.Revision
-	26, // 50: envelopedb.v1.Operation.edit:type_name -> envelopedb.v1.Edit
-	40, // 51: envelopedb.v1.Transaction.guards:type_name -> envelopedb.v1.Guard
-	21, // 52: envelopedb.v1.Transaction.success:type_name -> envelopedb.v1.Operation
-	21, // 53: envelopedb.v1.Transaction.failure:type_name -> envelopedb.v1.Operation
-	2,  // 54: envelopedb.v1.Guard.comparison:type_name -> envelopedb.v1.Comparison
-	22, // 55: envelopedb.v1.TransactionResult.results:type_name -> envelopedb.v1.Result
-	44, // 56: envelopedb.v1.Page.entries:type_name -> envelopedb.v1.Entry
-	47, // 57: envelopedb.v1.Changes.changes:type_name -> envelopedb.v1.Change
-	3,  // 58: envelopedb.v1.Change.type:type_name -> envelopedb.v1.ChangeType
-	50, // 59: envelopedb.v1.Messages.messages:type_name -> envelopedb.v1.ChannelMessage
-	53, // 60: envelopedb.v1.Hits.hits:type_name -> envelopedb.v1.Hit
-	56, // 61: envelopedb.v1.Value.list:type_name -> envelopedb.v1.Values
-	56, // 62: envelopedb.v1.Value.map:type_name -> envelopedb.v1.Values
-	16, // 63: envelopedb.v1.Value.error:type_name -> envelopedb.v1.Error
-	55, // 64: envelopedb.v1.Values.items:type_name -> envelopedb.v1.Value
-	60, // 65: envelopedb.v1.Relay.watched:type_name -> envelopedb.v1.Watched
-	4,  // 66: envelopedb.v1.Relayed.status:type_name -> envelopedb.v1.RelayStatus
-	60, // 67: envelopedb.v1.Relayed.watched:type_name -> envelopedb.v1.Watched
-	59, // 68: envelopedb.v1.Relayed.touched:type_name -> envelopedb.v1.Touched
-	69, // [69:69] is the sub-list for method output_type
-	69, // [69:69] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	11, // 33: envelopedb.v1.ShardMap.nodes:type_name -> envelopedb.v1.Node
+	12, // 34: envelopedb.v1.ShardMap.shards:type_name -> envelopedb.v1.Shard
+	10, // 35: envelopedb.v1.ShardMap.lineage:type_name -> envelopedb.v1.Lineage
+	0,  // 36: envelopedb.v1.Error.code:type_name -> envelopedb.v1.ErrorCode
+	1,  // 37: envelopedb.v1.Consistency.level:type_name -> envelopedb.v1.ReadLevel
+	24, // 38: envelopedb.v1.Operation.get:type_name -> envelopedb.v1.Get
+	28, // 39: envelopedb.v1.Operation.put:type_name -> envelopedb.v1.Put
+	29, // 40: envelopedb.v1.Operation.delete:type_name -> envelopedb.v1.Delete
+	30, // 41: envelopedb.v1.Operation.increment:type_name -> envelopedb.v1.Increment
+	31, // 42: envelopedb.v1.Operation.expire:type_name -> envelopedb.v1.Expire
+	32, // 43: envelopedb.v1.Operation.time_to_live:type_name -> envelopedb.v1.TimeToLive
+	33, // 44: envelopedb.v1.Operation.json_get:type_name -> envelopedb.v1.JsonGet
+	34, // 45: envelopedb.v1.Operation.json_set:type_name -> envelopedb.v1.JsonSet
+	35, // 46: envelopedb.v1.Operation.json_delete:type_name -> envelopedb.v1.JsonDelete
+	36, // 47: envelopedb.v1.Operation.vector_add:type_name -> envelopedb.v1.VectorAdd
+	37, // 48: envelopedb.v1.Operation.vector_remove:type_name -> envelopedb.v1.VectorRemove
+	25, // 49: envelopedb.v1.Operation.exists:type_name -> envelopedb.v1.Exists
+	26, // 50: envelopedb.v1.Operation.revision:type_name -> envelopedb.v1.Revision
+	27, // 51: envelopedb.v1.Operation.edit:type_name -> envelopedb.v1.Edit
+	41, // 52: envelopedb.v1.Transaction.guards:type_name -> envelopedb.v1.Guard
+	22, // 53: envelopedb.v1.Transaction.success:type_name -> envelopedb.v1.Operation
+	22, // 54: envelopedb.v1.Transaction.failure:type_name -> envelopedb.v1.Operation
+	2,  // 55: envelopedb.v1.Guard.comparison:type_name -> envelopedb.v1.Comparison
+	23, // 56: envelopedb.v1.TransactionResult.results:type_name -> envelopedb.v1.Result
+	45, // 57: envelopedb.v1.Page.entries:type_name -> envelopedb.v1.Entry
+	48, // 58: envelopedb.v1.Changes.changes:type_name -> envelopedb.v1.Change
+	3,  // 59: envelopedb.v1.Change.type:type_name -> envelopedb.v1.ChangeType
+	51, // 60: envelopedb.v1.Messages.messages:type_name -> envelopedb.v1.ChannelMessage
+	54, // 61: envelopedb.v1.Hits.hits:type_name -> envelopedb.v1.Hit
+	57, // 62: envelopedb.v1.Value.list:type_name -> envelopedb.v1.Values
+	57, // 63: envelopedb.v1.Value.map:type_name -> envelopedb.v1.Values
+	17, // 64: envelopedb.v1.Value.error:type_name -> envelopedb.v1.Error
+	56, // 65: envelopedb.v1.Values.items:type_name -> envelopedb.v1.Value
+	61, // 66: envelopedb.v1.Relay.watched:type_name -> envelopedb.v1.Watched
+	4,  // 67: envelopedb.v1.Relayed.status:type_name -> envelopedb.v1.RelayStatus
+	61, // 68: envelopedb.v1.Relayed.watched:type_name -> envelopedb.v1.Watched
+	60, // 69: envelopedb.v1.Relayed.touched:type_name -> envelopedb.v1.Touched
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_envelopedb_v1_envelopedb_proto_init() }
@@ -5323,7 +5424,7 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 		(*Response_Messages)(nil),
 	}
 	file_envelopedb_v1_envelopedb_proto_msgTypes[2].OneofWrappers = []any{}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[16].OneofWrappers = []any{
+	file_envelopedb_v1_envelopedb_proto_msgTypes[17].OneofWrappers = []any{
 		(*Operation_Get)(nil),
 		(*Operation_Put)(nil),
 		(*Operation_Delete)(nil),
@@ -5339,23 +5440,23 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 		(*Operation_Revision)(nil),
 		(*Operation_Edit)(nil),
 	}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[22].OneofWrappers = []any{
+	file_envelopedb_v1_envelopedb_proto_msgTypes[23].OneofWrappers = []any{
 		(*Put_IfRevision)(nil),
 		(*Put_IfValue)(nil),
 		(*Put_IfExists)(nil),
 	}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[35].OneofWrappers = []any{
+	file_envelopedb_v1_envelopedb_proto_msgTypes[36].OneofWrappers = []any{
 		(*Guard_Revision)(nil),
 		(*Guard_Value)(nil),
 	}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[37].OneofWrappers = []any{}
 	file_envelopedb_v1_envelopedb_proto_msgTypes[38].OneofWrappers = []any{}
 	file_envelopedb_v1_envelopedb_proto_msgTypes[39].OneofWrappers = []any{}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[46].OneofWrappers = []any{
+	file_envelopedb_v1_envelopedb_proto_msgTypes[40].OneofWrappers = []any{}
+	file_envelopedb_v1_envelopedb_proto_msgTypes[47].OneofWrappers = []any{
 		(*VectorSearch_Key)(nil),
 		(*VectorSearch_Index)(nil),
 	}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[50].OneofWrappers = []any{
+	file_envelopedb_v1_envelopedb_proto_msgTypes[51].OneofWrappers = []any{
 		(*Value_Data)(nil),
 		(*Value_Text)(nil),
 		(*Value_Integer)(nil),
@@ -5371,7 +5472,7 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_envelopedb_v1_envelopedb_proto_rawDesc), len(file_envelopedb_v1_envelopedb_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   58,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

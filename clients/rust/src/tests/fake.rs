@@ -30,7 +30,7 @@ impl Node {
 
     /// Nodes from 1 to `N`, of which 1 leads all slots.
     pub async fn cluster<const N: usize>() -> [Self; N] {
-        let mut map = ShardMap { nodes: Vec::new(), shards: vec![proto::Shard { first_slot: 0, leader: 1 }] };
+        let mut map = ShardMap { shards: vec![proto::Shard { first_slot: 0, leader: 1 }], ..ShardMap::default() };
         let mut nodes = Vec::new();
         for id in 1..=N as u32 {
             let node = Self::new(id).await;

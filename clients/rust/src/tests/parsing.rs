@@ -50,7 +50,7 @@ fn computes_slots_as_redis_cluster_does() {
 #[test]
 fn finds_the_leader_of_a_slot() {
     let shards = [(0, 3), (100, 0), (200, 1)].map(|(first_slot, leader)| proto::Shard { first_slot, leader });
-    let map = ShardMap { nodes: Vec::new(), shards: shards.into() };
+    let map = ShardMap { shards: shards.into(), ..ShardMap::default() };
     assert_eq!([0, 99, 100, 200, 16_383].map(|slot| leader_of(&map, slot)), [Some(3), Some(3), None, Some(1), Some(1)]);
     assert_eq!(leader_of(&ShardMap::default(), 0), None);
 }

@@ -303,7 +303,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
     // The node's flag covers the earlier attempts too, since `Once.repeated` told it of them.
     this.#isInDoubt = error.mayHaveApplied || (this.#isInDoubt && error.retryable);
     if (failure.code === 'NO_SESSION' && !this.#isInDoubt && this.#lane >= 0) this.#onNoSession(failure);
-    else if (error.retryable || this.#context.pool.awaitsSuccessor(failure)) this.#retry(failure);
+    else if (error.retryable) this.#retry(failure);
     else this.fail(failure);
   }
 

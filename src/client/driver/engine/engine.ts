@@ -16,7 +16,7 @@ import { Session } from './session.ts';
 const OPEN_SESSION = { timeoutMs: 10_000 };
 const CLOSE_SESSION = { timeoutMs: 1000 };
 
-export interface EngineOptions extends Pick<PoolOptions, 'onMove'> {
+export interface EngineOptions extends Pick<PoolOptions, 'cluster'> {
   readonly addresses: readonly Address[];
   /** A function makes the connections itself, in another protocol. */
   readonly login: Login | Dial;
@@ -33,12 +33,12 @@ export class Engine {
   #isClosed = false;
 
   /** Call `connect` next, and `close` in the end even if that fails. */
-  constructor({ addresses, login, sessionIdleMs, isEager, onMove }: EngineOptions, seams: DriverSeams) {
+  constructor({ addresses, login, sessionIdleMs, isEager, cluster }: EngineOptions, seams: DriverSeams) {
     this.#isEager = isEager === true;
     const isOwn = typeof login === 'function';
     const dial: Dial = isOwn ? login : (address, owner) => new FrameChannel(address, login, seams, owner);
     // A proxy may start before the nodes, and `OnceClient` has no step that connects.
-    const pool = new Pool({ addresses, dial, isPatient: isOwn || login.relays === true, onMove }, seams);
+    const pool = new Pool({ addresses, dial, isPatient: isOwn || login.relays === true, cluster }, seams);
     const session = new Session((done) => this.#openSession(sessionIdleMs, done));
     this.#context = { seams, pool, session, running: new Set() };
     this.#tick = seams.clock.after(TICK_MS, this.#onTick);
@@ -49,7 +49,7 @@ export class Engine {
     return this.#context.pool.nodeIds;
   }
 
-  get map(): Pick<Pool, 'shardOf' | 'isSplit' | 'reachedAddresses'> {
+  get map(): Pick<Pool, 'shardOf' | 'isSplit' | 'reachedAddresses' | 'reachedIds'> {
     return this.#context.pool;
   }
 

@@ -2,17 +2,22 @@
  * A client's connections, at most one to each node, and the map of shards that routes keys to them.
  *
  * The pool dials only on demand: a leader when a key needs it, and every address when a call is retried or waits for any connection.
+ * While no member answers, it also dials the standbys, one of which may have been promoted (`known_cluster.ts`).
  */
 import { type Address, formatAddress, isSameAddress, parseAddresses } from '../../../base/address.ts';
-import { RETIRED_MESSAGE, successorIn } from '../../../base/retirement.ts';
+import { successorIn } from '../../../base/retirement.ts';
 import { slotOf } from '../../../codec/slots.ts';
 import type { Timer } from '../../../io/clock.ts';
 import type { Shard, ShardMap } from '../../../wire/envelopedb_pb.ts';
 import { CLOSED, type Failure } from '../driver_error.ts';
 import type { Channel, ChannelFailure, ChannelOwner, Dial } from './channel.ts';
+import type { KnownCluster } from './known_cluster.ts';
 import { type Backoff, type DriverSeams, pauseMsOf } from './seams.ts';
 
 const REDIAL: Backoff = { firstMs: 50, lastMs: 1000 };
+/** The cluster counts as silent once no connection has been open at so many ticks in a row. */
+const SILENT_TICKS = 3;
+const MOVED: ChannelFailure = { code: 'CONNECTION', message: 'the cluster has moved', isRefusal: false };
 const DUPLICATE: ChannelFailure = {
   code: 'CONNECTION',
   message: 'another address leads to the same node',
@@ -27,7 +32,7 @@ export interface Waiter {
 
 interface Endpoint {
   readonly address: Address;
-  readonly isInUrl: boolean;
+  readonly source: 'url' | 'map' | 'standby';
   /** The node that the address leads to, by its `Welcome` or else by the map. 0 if unknown. */
   nodeId: number;
   /** What the map says that the node's `Welcome` has, or 0. */
@@ -46,8 +51,8 @@ export interface PoolOptions {
   readonly dial: Dial;
   /** Calls wait for nodes that were never reached, as in a failover. */
   readonly isPatient: boolean;
-  /** With it, the pool follows a retired cluster to its successor, and reports that one's addresses. */
-  readonly onMove?: ((addresses: readonly Address[]) => void) | undefined;
+  /** With it, the pool follows the cluster to its successor. */
+  readonly cluster?: KnownCluster | undefined;
 }
 
 export class Pool {
@@ -59,15 +64,21 @@ export class Pool {
   readonly #seams: DriverSeams;
   /** By formatted address. */
   readonly #endpoints = new Map<string, Endpoint>();
+  /** Likewise. They are only dialled: one that proves to be the successor replaces all endpoints. */
+  readonly #standbys = new Map<string, Endpoint>();
   /** By node id. */
   readonly #open = new Map<number, Channel>();
   readonly #waiters = new Set<Waiter>();
   #shards: readonly Shard[] = [];
+  #cluster: KnownCluster | undefined;
+  #lonelyTicks = 0;
   #state: 'new' | 'running' | 'closed' = 'new';
 
   constructor(options: PoolOptions, seams: DriverSeams) {
     this.#options = options;
     this.#seams = seams;
+    this.#cluster = options.cluster;
+    this.#cluster?.followers.add(this.#onMove);
     for (const address of options.addresses)
       this.#endpoints.set(formatAddress(address), endpointOf(address, 'url'));
   }
@@ -111,12 +122,17 @@ export class Pool {
   }
 
   onTick(): void {
-    for (const { channel } of [...this.#endpoints.values()]) channel?.onTick();
+    for (const { channel } of this.#all) channel?.onTick();
+    this.#lonelyTicks = this.#open.size > 0 ? 0 : this.#lonelyTicks + 1;
+    if (this.#cluster === undefined || this.#lonelyTicks < SILENT_TICKS || this.isLoginRefused) return;
+    this.#cluster.isSilent = true;
+    if (this.#waiters.size > 0) this.#dialStandbys();
   }
 
   close(): void {
     this.#state = 'closed';
-    for (const { channel, pause } of this.#endpoints.values()) {
+    this.#cluster?.followers.delete(this.#onMove);
+    for (const { channel, pause } of this.#all) {
       pause?.cancel();
       channel?.close({ ...CLOSED, isRefusal: false });
     }
@@ -129,6 +145,10 @@ export class Pool {
       ({ channel }) => channel !== null && channel.nodeId !== 0,
     );
     return reached.map(({ address }) => address);
+  }
+
+  get reachedIds(): number[] {
+    return [...this.#open.keys()];
   }
 
   /** Whether the key has a leader other than that node, and a connection to it is open. */
@@ -147,11 +167,6 @@ export class Pool {
       this.#open.size === 0 &&
       [...this.#endpoints.values()].some(({ failure }) => failure?.code === 'UNAUTHENTICATED')
     );
-  }
-
-  /** Whether a retired cluster has refused a call, which its successor will take. */
-  awaitsSuccessor({ message }: Failure): boolean {
-    return this.#options.onMove !== undefined && RETIRED_MESSAGE.test(message);
   }
 
   get isSplit(): boolean {
@@ -175,6 +190,20 @@ export class Pool {
   dialAll(): void {
     for (const endpoint of this.#endpoints.values())
       if (!this.#open.has(endpoint.nodeId)) this.#dial(endpoint);
+    if (this.#open.size === 0 && this.#cluster?.isSilent) this.#dialStandbys();
+  }
+
+  get #all(): Endpoint[] {
+    return [...this.#endpoints.values(), ...this.#standbys.values()];
+  }
+
+  #dialStandbys(): void {
+    for (const address of this.#cluster?.standbys ?? []) {
+      const name = formatAddress(address);
+      const endpoint = this.#standbys.get(name) ?? endpointOf(address, 'standby');
+      this.#standbys.set(name, endpoint);
+      this.#dial(endpoint);
+    }
   }
 
   #dial(endpoint: Endpoint): void {
@@ -192,13 +221,30 @@ export class Pool {
     channel: Channel,
     { nodeId, shardMap, identity }: Parameters<ChannelOwner['onWelcome']>[0],
   ): void {
-    // Behind a forwarded port, an address from the map may reach another cluster, so check the node's identity.
-    // Addresses from the URL are not checked, because the user chose them.
-    if (!endpoint.isInUrl && endpoint.identity !== 0n && endpoint.identity !== identity) {
-      const message = `${formatAddress(endpoint.address)} is not the node that the map names`;
-      channel.close({ code: 'CONNECTION', message, isRefusal: false });
+    const { address, source } = endpoint;
+    const cluster = this.#cluster;
+    if (shardMap?.lineage !== undefined && cluster?.isSucceededBy(shardMap.lineage)) {
+      const successor = cluster.successorAt([address]);
+      successor.learn(shardMap.lineage);
+      cluster.moveTo(successor);
+      if (this.#state !== 'closed') this.#onShardMap(shardMap);
       return;
     }
+    // Behind a forwarded port, an address from the map may reach another cluster, so check the node's identity.
+    // Addresses from the URL are not checked, because the user chose them.
+    const isOther = source === 'map' && endpoint.identity !== 0n && endpoint.identity !== identity;
+    const problem =
+      cluster?.objectionTo(shardMap?.lineage) ??
+      (source === 'standby' ? 'is not the successor' : isOther ? 'is not the node that the map names' : null);
+    if (problem !== null) {
+      channel.close({
+        code: 'CONNECTION',
+        message: `${formatAddress(address)} ${problem}`,
+        isRefusal: false,
+      });
+      return;
+    }
+    if (cluster !== undefined) cluster.isSilent = false;
     this.#state = 'running';
     if (shardMap !== undefined) this.#onShardMap(shardMap);
     endpoint.nodeId = nodeId;
@@ -212,7 +258,8 @@ export class Pool {
     for (const waiter of this.#takeWaiters()) waiter.onConnected();
   }
 
-  #onShardMap({ nodes, shards }: ShardMap): void {
+  #onShardMap({ nodes, shards, lineage }: ShardMap): void {
+    if (lineage !== undefined) this.#cluster?.learn(lineage);
     // A node that is cut off knows no leaders. Its map must not erase what the others have said.
     const known = new Map(this.#shards.map((shard) => [shard.firstSlot, shard]));
     this.#shards = shards.map((shard) =>
@@ -230,7 +277,7 @@ export class Pool {
       listed.add(endpoint);
     }
     for (const [name, endpoint] of this.#endpoints) {
-      if (endpoint.isInUrl || endpoint.channel !== null || listed.has(endpoint)) continue;
+      if (endpoint.source === 'url' || endpoint.channel !== null || listed.has(endpoint)) continue;
       endpoint.pause?.cancel();
       this.#endpoints.delete(name);
     }
@@ -239,39 +286,50 @@ export class Pool {
   #onClosed(endpoint: Endpoint, channel: Channel, failure: ChannelFailure): void {
     endpoint.channel = null;
     if (this.#open.get(channel.nodeId) === channel) this.#open.delete(channel.nodeId);
-    if (this.#state === 'closed' || this.#endpoints.get(formatAddress(endpoint.address)) !== endpoint) return;
+    if (this.#state === 'closed' || !this.#all.includes(endpoint)) return;
+    // Whatever is at a standby's address has no say in where the client goes, or in whether its calls fail.
+    const isMember = endpoint.source !== 'standby';
     endpoint.failure = failure;
-    this.lastFailure = failure;
-    if (this.#followMove(endpoint, failure)) return;
+    if (isMember) this.lastFailure = failure;
+    if (isMember && this.#followMove(endpoint, failure)) return;
     const pauseMs = pauseMsOf(REDIAL, endpoint.failures++, this.#seams.random);
     endpoint.pause = this.#seams.clock.after(pauseMs, () => {
       endpoint.pause = null;
       if (this.#waiters.size > 0) this.#dial(endpoint);
     });
-    const refusal = this.#refusal();
+    const refusal = isMember ? this.#refusal() : null;
     if (refusal !== null) for (const waiter of this.#takeWaiters()) waiter.onRefused(refusal);
   }
 
-  /** Leaves all nodes if the failure names their successor. That one has the sessions and lanes, so calls are simply repeated there. */
+  /** Moves if the failure names a successor. */
   #followMove({ address: from }: Endpoint, failure: ChannelFailure): boolean {
-    const { onMove } = this.#options;
+    const cluster = this.#cluster;
     const successor = parseAddresses(successorIn(failure.message) ?? '');
-    if (onMove === undefined || !successor.ok) return false;
+    if (cluster === undefined || !successor.ok) return false;
     // The successor's name still leads to the retired cluster, so it is dialled again after a pause.
     if (successor.value.some((one) => isSameAddress(one, from))) return false;
-    const left = [...this.#endpoints.values()];
+    cluster.moveTo(cluster.successorAt(successor.value));
+    return true;
+  }
+
+  /** Leaves all nodes. The successor has the lane of each write that it has, so calls are simply repeated there. */
+  readonly #onMove = (successor: KnownCluster): void => {
+    const left = this.#all;
+    this.#cluster = successor;
+    successor.followers.add(this.#onMove);
     this.#endpoints.clear();
+    this.#standbys.clear();
     this.#shards = [];
-    for (const address of successor.value)
+    this.nodeIds = [];
+    this.#lonelyTicks = 0;
+    for (const address of successor.seeds)
       this.#endpoints.set(formatAddress(address), endpointOf(address, 'url'));
     for (const { channel, pause } of left) {
       pause?.cancel();
-      channel?.close(failure);
+      channel?.close(MOVED);
     }
-    onMove(successor.value);
     this.dialAll();
-    return true;
-  }
+  };
 
   /** Why waiting is pointless, or null. Before the first connection any failure counts, and later only refusals. */
   #refusal(): Failure | null {
@@ -296,10 +354,10 @@ export class Pool {
   }
 }
 
-function endpointOf(address: Address, source: 'url' | 'map'): Endpoint {
+function endpointOf(address: Address, source: Endpoint['source']): Endpoint {
   return {
     address,
-    isInUrl: source === 'url',
+    source,
     nodeId: 0,
     identity: 0n,
     channel: null,

@@ -46,6 +46,8 @@ export const NOT_REPEATABLE: Problem = {
 };
 
 export function problemOfReply({ text, code }: Failure): Problem {
+  // The driver repeats the call until it is sent to the successor.
+  if (RETIRED_MESSAGE.test(text)) return { code: ErrorCode.UNAVAILABLE, message: text };
   const prefix = text.slice(0, Math.max(0, text.indexOf(' ')));
   const named = PREFIX_CODES.get(prefix);
   return {

@@ -8,6 +8,7 @@ import type { PieceExchange } from '../../cluster/piece_exchange.ts';
 import type { Waits } from '../../features/blocking/index.ts';
 import type { CursorTable } from '../../features/cursors/cursor_table.ts';
 import type { Services } from '../../features/feature.ts';
+import type { Handover } from '../../features/handover/handover.ts';
 import type { Notifications } from '../../features/pubsub/notifications.ts';
 import type { PubSub } from '../../features/pubsub/pubsub.ts';
 import type { Dispatch } from '../../features/running_features.ts';
@@ -32,6 +33,7 @@ export interface FrontendParts extends NodeServices {
   readonly httpRefusals: HttpRefusals;
   readonly pubsub: PubSub;
   readonly notifications: Notifications;
+  readonly handover: Handover;
   readonly scripts: ScriptCache;
   readonly functions: Functions;
   readonly cursors: CursorTable;

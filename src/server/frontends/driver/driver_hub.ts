@@ -5,6 +5,7 @@ import type { ResponseInit } from '../../../wire/encoders.ts';
 import { encodeResponse } from '../../../wire/messages.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { FrontendParts } from '../conversation/frontend_parts.ts';
+import { lineageOf } from './lineage.ts';
 import { ProgressWatch } from './progress_watch.ts';
 import { Translator } from './translator.ts';
 
@@ -23,13 +24,18 @@ export class DriverHub {
   readonly #parts: FrontendParts;
   readonly #members = new Set<HubMember>();
   #timer: Timer | null = null;
-  /** The members and leaders that the connections were last sent. Empty if they may have been sent different ones. */
+  /** The members, leaders and lineage that the connections were last sent. Empty if they may have been sent different ones. */
   #announced = '';
 
   constructor(parts: FrontendParts) {
     this.#parts = parts;
     this.translator = new Translator(parts.limits, parts.commands);
     this.progress = new ProgressWatch(parts.shards);
+    parts.handover.onRelease = () => {
+      if (this.#timer === null) return;
+      this.#timer.cancel();
+      this.#timer = parts.clock.after(0, this.#tick);
+    };
   }
 
   /** Subscribes the connection to changes of the shard map, and returns the current map. */
@@ -75,7 +81,7 @@ export class DriverHub {
       port,
       identity: BigInt(peers.identityOf(id)),
     }));
-    return { nodes, shards: this.#shards() };
+    return { nodes, shards: this.#shards(), lineage: lineageOf(this.#parts.shards) };
   }
 
   #shards(): { firstSlot: number; leader: number }[] {
@@ -87,6 +93,7 @@ export class DriverHub {
   #describe(): string {
     const { members } = this.#parts.shards.first.replica.raft.configuration;
     const leaders = this.#shards().map(({ firstSlot, leader }) => `${firstSlot}:${leader}`);
-    return [...members.map(({ id, address }) => `${id}@${address}`), ...leaders].join();
+    const lineage = JSON.stringify(lineageOf(this.#parts.shards));
+    return [...members.map(({ id, address }) => `${id}@${address}`), ...leaders, lineage].join();
   }
 }

@@ -306,10 +306,10 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
     else if (body.case === 'ping') this.send(id, PONG);
     else if (frame.length > ALLOWANCE_BYTES && this.#parts.clients.memory.readers.refuses(this))
       this.#refuse(id, NO_MEMORY, request);
-    else if (this.#relays !== null && this.#parts.shards.retirement !== null)
+    else if (this.#relays !== null && this.#parts.handover.retirement !== null)
       this.#refuse(
         id,
-        { code: ErrorCode.UNAVAILABLE, message: retiredMessage(this.#parts.shards.retirement) },
+        { code: ErrorCode.UNAVAILABLE, message: retiredMessage(this.#parts.handover.retirement) },
         request,
       );
     else if (body.case === 'relay' && this.#relays !== null)
@@ -421,10 +421,11 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
     });
   }
 
-  /** A retired cluster sends its drivers and proxies on, once the successor serves. */
+  /** A retired cluster sends its drivers and proxies on, once the successor serves and has the proxies' subscribers. */
   #moved(): Problem | null {
-    const { retirement } = this.#parts.shards;
-    return retirement?.isServing ? { code: ErrorCode.UNAVAILABLE, message: movedMessage(retirement) } : null;
+    const { retirement, holdsClients } = this.#parts.handover;
+    if (retirement?.isServing !== true || holdsClients) return null;
+    return { code: ErrorCode.UNAVAILABLE, message: movedMessage(retirement) };
   }
 
   /** Refuses a request that became no call. Id 0 ends the connection. */

@@ -39,6 +39,7 @@ import type { ClientState } from '../../clients/client_state.ts';
 import { isFailure } from '../../clients/leader_wait.ts';
 import { type Done, isUnknown } from '../../cluster/routing/router_job.ts';
 import { bytesOfRequest } from '../../connection/command_class.ts';
+import { catchUp } from '../../features/pubsub/catch_up.ts';
 import { SLOT_BYTES, type Slot } from '../calls/call.ts';
 import {
   type Body,
@@ -57,7 +58,6 @@ import { Conversation, isRequest } from '../conversation/conversation.ts';
 import type { LongAnswerRest } from '../resp/long_list.ts';
 import { type LongAnswerSender, respond } from '../resp/responder.ts';
 import { Arrival } from './arrival.ts';
-import { catchUp } from './relay_catch_up.ts';
 import { anchorResultOf, bucketOf, guardOf, learnScripts, watchedOf } from './relay_input.ts';
 import { areSimpleReads, divided, merged } from './relay_plan.ts';
 import type { Relays } from './relays.ts';

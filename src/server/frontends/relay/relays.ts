@@ -47,12 +47,13 @@ export class Relays {
   }
 
   /** Replaces the connection's earlier stream, and ends its subscriptions and its tracking. */
-  listen(id: number, { standby }: wire.Listen, holder: MemoryHolder): void {
+  listen(id: number, { standby, follows }: wire.Listen, holder: MemoryHolder): void {
     const { client } = this.executor;
     this.stopListening(this.#listeningId);
     this.#listeningId = id;
     client.subscriber = new Subscriber(client, holder);
     client.subscriber.isStandby = standby;
+    client.subscriber.follows = follows;
     client.subscriber.outlet = (value) => this.send(id, { case: 'published', value });
     this.send(id, { case: 'published', value: {} });
   }

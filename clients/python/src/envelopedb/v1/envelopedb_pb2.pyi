@@ -203,12 +203,26 @@ class Welcome(_message.Message):
     def __init__(self, version: _Optional[int] = ..., features: _Optional[_Iterable[str]] = ..., user: _Optional[str] = ..., node_id: _Optional[int] = ..., shard_map: _Optional[_Union[ShardMap, _Mapping]] = ..., request_bytes_max: _Optional[int] = ..., identity: _Optional[int] = ...) -> None: ...
 
 class ShardMap(_message.Message):
-    __slots__ = ("nodes", "shards")
+    __slots__ = ("nodes", "shards", "lineage")
     NODES_FIELD_NUMBER: _ClassVar[int]
     SHARDS_FIELD_NUMBER: _ClassVar[int]
+    LINEAGE_FIELD_NUMBER: _ClassVar[int]
     nodes: _containers.RepeatedCompositeFieldContainer[Node]
     shards: _containers.RepeatedCompositeFieldContainer[Shard]
-    def __init__(self, nodes: _Optional[_Iterable[_Union[Node, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[Shard, _Mapping]]] = ...) -> None: ...
+    lineage: Lineage
+    def __init__(self, nodes: _Optional[_Iterable[_Union[Node, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[Shard, _Mapping]]] = ..., lineage: _Optional[_Union[Lineage, _Mapping]] = ...) -> None: ...
+
+class Lineage(_message.Message):
+    __slots__ = ("history", "ancestors", "standbys", "is_standby")
+    HISTORY_FIELD_NUMBER: _ClassVar[int]
+    ANCESTORS_FIELD_NUMBER: _ClassVar[int]
+    STANDBYS_FIELD_NUMBER: _ClassVar[int]
+    IS_STANDBY_FIELD_NUMBER: _ClassVar[int]
+    history: str
+    ancestors: _containers.RepeatedScalarFieldContainer[str]
+    standbys: _containers.RepeatedScalarFieldContainer[str]
+    is_standby: bool
+    def __init__(self, history: _Optional[str] = ..., ancestors: _Optional[_Iterable[str]] = ..., standbys: _Optional[_Iterable[str]] = ..., is_standby: _Optional[bool] = ...) -> None: ...
 
 class Node(_message.Message):
     __slots__ = ("id", "host", "port", "identity")
@@ -715,10 +729,12 @@ class Watched(_message.Message):
     def __init__(self, bucket: _Optional[str] = ..., key: _Optional[bytes] = ..., revision: _Optional[int] = ..., missing: _Optional[bool] = ..., until_ms: _Optional[int] = ...) -> None: ...
 
 class Listen(_message.Message):
-    __slots__ = ("standby",)
+    __slots__ = ("standby", "follows")
     STANDBY_FIELD_NUMBER: _ClassVar[int]
+    FOLLOWS_FIELD_NUMBER: _ClassVar[int]
     standby: bool
-    def __init__(self, standby: _Optional[bool] = ...) -> None: ...
+    follows: bool
+    def __init__(self, standby: _Optional[bool] = ..., follows: _Optional[bool] = ...) -> None: ...
 
 class Published(_message.Message):
     __slots__ = ("id", "scope", "name", "push")

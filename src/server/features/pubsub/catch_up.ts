@@ -1,12 +1,19 @@
-/** A relay without commands asks for the events that this node still owes the proxy, and for the messages up to its anchor. */
+/** Sends a proxy the events that this node still owes it, and the messages up to an anchor. A relay without commands asks for that. */
 
-import type { Timer } from '../../../io/clock.ts';
+import type { Clock, Timer } from '../../../io/clock.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { RelayStatus } from '../../../wire/envelopedb_pb.ts';
 import { STOPPING } from '../../cluster/routing/router_job.ts';
 import type { Subscriber } from '../../connection/subscriber.ts';
-import type { FrontendParts } from '../conversation/frontend_parts.ts';
+import type { Notifications } from './notifications.ts';
+import type { PubSub } from './pubsub.ts';
+
+export interface CatchUpParts {
+  readonly clock: Clock;
+  readonly notifications: Notifications;
+  readonly pubsub: PubSub;
+}
 
 /** A publisher may die with the messages of an anchor, so the proxy must get a new one after this time. */
 const ANCHOR_WAIT_MS = 500;
@@ -14,7 +21,7 @@ const ANCHOR_LOOK_MS = 50;
 
 /** Returns a function that ends the wait for the messages, if it still lasts. */
 export function catchUp(
-  { clock, notifications, pubsub }: FrontendParts,
+  { clock, notifications, pubsub }: CatchUpParts,
   subscriber: Subscriber,
   anchor: wire.Relay['anchor'],
   startedAtMs: number,
