@@ -29,8 +29,10 @@ type pool struct {
 	routes     atomic.Pointer[routes]
 
 	mu        sync.Mutex
+	cluster   knownCluster
 	shardMap  *pb.ShardMap
-	endpoints map[string]*endpoint // by address: those of the URL and of the map
+	endpoints map[string]*endpoint // by address: the seeds and those of the map
+	standbys  map[string]*endpoint // likewise; dialled only while no connection is open
 	conns     map[uint32]*conn     // by node
 	failures  uint64               // counts failed dials
 	changed   chan struct{}        // closed and replaced when a waiting call should look again
@@ -60,6 +62,7 @@ type route struct {
 
 func newPool(config *config) *pool {
 	p := &pool{config: config, conns: map[uint32]*conn{}, changed: make(chan struct{})}
+	p.cluster.seeds = config.addresses
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	p.publish()
 	return p
@@ -147,6 +150,11 @@ func (p *pool) await(b budget, skip []uint32, final func(*Error) bool) (*conn, *
 		for _, e := range candidates {
 			p.dial(e)
 		}
+		if len(p.conns) == 0 {
+			for _, e := range p.standbys {
+				p.dial(e)
+			}
+		}
 		changed := p.changed
 		p.mu.Unlock()
 		_, err := receive(b, changed)
@@ -168,8 +176,10 @@ func (p *pool) run(e *endpoint) {
 	c, shardMap, err := dial(p.ctx, p.config, e.address)
 	adopted := false
 	p.update(func() {
-		if err == nil && e.identity != 0 && e.identity != c.identity {
-			err = dialError(e.address, errors.New("it leads to another node than the map says"))
+		if err != nil {
+			p.followMove(e, err)
+		} else if problem := p.admit(e, c, shardMap.GetLineage()); problem != nil {
+			err = dialError(e.address, problem)
 		}
 		if e.failure = err; err != nil {
 			p.failures++
@@ -183,8 +193,19 @@ func (p *pool) run(e *endpoint) {
 		}
 	})
 	if adopted {
-		c.serve(func(pushed *pb.ShardMap) { p.update(func() { p.shardMap = pushed }) })
-		p.update(func() { delete(p.conns, c.node) })
+		// A move leaves the connection behind.
+		whileInUse := func(change func()) {
+			p.update(func() {
+				if p.conns[c.node] == c {
+					change()
+				}
+			})
+		}
+		c.serve(func(pushed *pb.ShardMap) { whileInUse(func() { p.shardMap = pushed }) })
+		whileInUse(func() {
+			delete(p.conns, c.node)
+			p.followMove(e, c.failure)
+		})
 	} else if c != nil {
 		c.socket.Close()
 	}
@@ -193,6 +214,44 @@ func (p *pool) run(e *endpoint) {
 		e.pauses++
 		e.busy.Store(false)
 	})
+}
+
+// admit says why the client must not use a node that has welcomed it. It moves to a successor. The caller holds mu.
+func (p *pool) admit(e *endpoint, c *conn, lineage *pb.Lineage) error {
+	if p.cluster.isSucceededBy(lineage) {
+		p.move([]string{e.address})
+		p.endpoints[e.address] = e
+		return nil
+	}
+	if problem := p.cluster.objectionTo(lineage); problem != nil {
+		return problem
+	}
+	if p.endpoints[e.address] != e {
+		return errors.New("it is neither a member nor the successor")
+	}
+	if e.identity != 0 && e.identity != c.identity {
+		return errors.New("it leads to another node than the map says")
+	}
+	return nil
+}
+
+// followMove moves if a member's failure names a successor, unless that name still leads to the retired cluster.
+// The caller holds mu.
+func (p *pool) followMove(e *endpoint, failure *Error) {
+	successor := successorIn(failure)
+	if successor != nil && p.endpoints[e.address] == e && !slices.Contains(successor, e.address) {
+		p.move(successor)
+	}
+}
+
+// move leaves all nodes. The successor has the lane of each write that it has, so calls are simply repeated there.
+func (p *pool) move(seeds []string) {
+	for _, c := range p.conns {
+		c.fail("the cluster has moved")
+	}
+	clear(p.conns)
+	clear(p.endpoints)
+	p.cluster, p.shardMap = knownCluster{seeds: seeds, needsPrimary: true}, nil
 }
 
 // update changes the pool's state, and tells the calls.
@@ -207,6 +266,7 @@ func (p *pool) update(change func()) {
 
 // publish derives the endpoints and routes from the map and the connections. The caller holds mu.
 func (p *pool) publish() {
+	p.cluster.learn(p.shardMap.GetLineage())
 	old := p.endpoints
 	p.endpoints = map[string]*endpoint{}
 	keep := func(address string) *endpoint {
@@ -221,10 +281,15 @@ func (p *pool) publish() {
 		e.node, e.identity = cmp.Or(e.node, node.Id), node.Identity
 		byNode[node.Id] = e
 	}
-	// The user's addresses are trusted, wherever they lead.
-	for _, address := range p.config.addresses {
+	// The seeds are trusted, wherever they lead.
+	for _, address := range p.cluster.seeds {
 		keep(address).identity = 0
 	}
+	standbys := map[string]*endpoint{}
+	for _, address := range p.cluster.standbys {
+		standbys[address] = cmp.Or(p.standbys[address], &endpoint{address: address})
+	}
+	p.standbys = standbys
 	r := &routes{open: slices.Collect(maps.Values(p.conns))}
 	for _, shard := range p.shardMap.GetShards() {
 		r.shards = append(r.shards, route{shard.FirstSlot, p.conns[shard.Leader], byNode[shard.Leader]})

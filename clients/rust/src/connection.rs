@@ -37,6 +37,7 @@ pub struct Connection {
     request_bytes_max: usize,
     state: Mutex<State>,
     has_output: Notify,
+    has_ended: Notify,
     /// One permit for each byte that may still be appended to the output.
     room: Semaphore,
     quiet_ticks: AtomicU32,
@@ -70,6 +71,7 @@ impl Connection {
             request_bytes_max: welcome.request_bytes_max as usize,
             state: Mutex::default(),
             has_output: Notify::new(),
+            has_ended: Notify::new(),
             room: Semaphore::new(UNSENT_BYTES_MAX),
             quiet_ticks: AtomicU32::new(0),
         })
@@ -112,6 +114,7 @@ impl Connection {
             result = self.read(input, link.parser, on_map) => result,
             result = self.write(output) => result,
             result = self.watch() => result,
+            () = self.has_ended.notified() => Err(Error::lost("the client has left the node")),
         };
         error
     }
@@ -125,6 +128,7 @@ impl Connection {
             mem::take(&mut state.waiters)
         };
         self.room.close();
+        self.has_ended.notify_one();
         for waiter in waiters.into_values() {
             match waiter {
                 Waiter::Call(sender) => drop(sender.send(Err(error.clone()))),

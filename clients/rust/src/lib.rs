@@ -29,6 +29,7 @@ mod feed;
 mod frame;
 mod json;
 mod keys;
+mod known_cluster;
 mod lock;
 mod pool;
 #[allow(clippy::enum_variant_names, dead_code, reason = "generated")]

@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::connection::Connection;
+use crate::known_cluster::{KnownCluster, successor_in};
 use crate::proto::{ShardMap, Welcome};
 use crate::routing::leader_of;
 use crate::time::Backoff;
@@ -29,7 +30,6 @@ pub struct Route {
 pub struct Pool {
     pub runtime: Handle,
     dialer: Dialer,
-    seeds: Vec<Address>,
     state: Mutex<State>,
     /// Notified when a dial or a connection ends, and when the client closes.
     changed: Notify,
@@ -39,7 +39,8 @@ pub struct Pool {
 
 #[derive(Default)]
 struct State {
-    /// The addresses of the URL and the map, and former ones that were still in use when the map changed.
+    cluster: KnownCluster,
+    /// The seeds, the addresses of the map and the standbys, and former ones that were in use when the map changed.
     peers: Vec<Peer>,
     open: Vec<Arc<Connection>>,
     map: ShardMap,
@@ -61,6 +62,10 @@ struct Peer {
 }
 
 impl Peer {
+    fn is_member(&self, cluster: &KnownCluster) -> bool {
+        self.node.is_some() || cluster.seeds.contains(&self.address)
+    }
+
     fn failure_since(&self, start: Instant) -> Option<&Error> {
         self.failure.as_ref().filter(|(at, _)| *at >= start).map(|(_, error)| error)
     }
@@ -88,9 +93,49 @@ impl State {
         self.open.iter().find(|connection| connection.node == node).cloned()
     }
 
+    fn members(&self) -> impl Iterator<Item = &Peer> {
+        self.peers.iter().filter(|peer| peer.is_member(&self.cluster))
+    }
+
+    fn is_member(&self, address: &Address) -> bool {
+        self.members().any(|peer| peer.address == *address)
+    }
+
+    fn is_open(&self, connection: &Arc<Connection>) -> bool {
+        self.open.iter().any(|open| Arc::ptr_eq(open, connection))
+    }
+
+    /// Leaves all nodes. The successor has the lane of each write that it has, so calls are simply repeated there.
+    fn move_to(&mut self, seeds: Vec<Address>) {
+        for connection in self.open.drain(..) {
+            connection.end(&Error::lost("the cluster has moved"));
+        }
+        self.cluster = KnownCluster::successor(seeds);
+        self.on_map(ShardMap::default());
+    }
+
+    fn on_map(&mut self, map: ShardMap) {
+        if let Some(lineage) = &map.lineage {
+            self.cluster.learn(lineage);
+        }
+        self.peers.iter_mut().for_each(|peer| peer.node = None);
+        for node in &map.nodes {
+            if let Ok(port) = u16::try_from(node.port) {
+                let peer = self.peer(&Address { host: node.host.clone(), port });
+                (peer.node, peer.identity) = (Some(node.id), node.identity);
+            }
+        }
+        let others = [self.cluster.seeds.as_slice(), &self.cluster.standbys].concat();
+        for address in &others {
+            self.peer(address);
+        }
+        self.peers.retain(|peer| peer.node.is_some() || peer.has_task || others.contains(&peer.address));
+        self.map = map;
+    }
+
     /// The error for a call that has waited since `start`, if waiting longer is pointless.
     fn refusal(&self, start: Instant) -> Option<Error> {
-        let failures = self.peers.iter().map(|peer| peer.failure_since(start)).collect::<Option<Vec<_>>>()?;
+        let failures = self.members().map(|peer| peer.failure_since(start)).collect::<Option<Vec<_>>>()?;
         if self.has_connected && failures.iter().any(|error| error.retryable) {
             return None;
         }
@@ -102,12 +147,10 @@ impl State {
 
 impl Pool {
     pub fn new(dialer: Dialer, seeds: Vec<Address>) -> Arc<Self> {
-        let mut state = State::default();
-        for address in &seeds {
-            state.peer(address);
-        }
+        let mut state = State { cluster: KnownCluster::first(seeds), ..State::default() };
+        state.on_map(ShardMap::default());
         let (state, tasks) = (Mutex::new(state), Mutex::new(Some(JoinSet::new())));
-        Arc::new(Self { runtime: Handle::current(), dialer, seeds, state, changed: Notify::new(), tasks })
+        Arc::new(Self { runtime: Handle::current(), dialer, state, changed: Notify::new(), tasks })
     }
 
     /// Returns the best open connection, and waits only if there is none.
@@ -164,7 +207,12 @@ impl Pool {
             return Some(Ok(connection.clone()));
         }
         // After a failure every node gets a chance, or a call could alternate between two that are cut off.
-        state.peers.iter_mut().for_each(|peer| self.dial(peer));
+        for peer in &mut state.peers {
+            let is_standby = state.cluster.standbys.contains(&peer.address);
+            if peer.is_member(&state.cluster) || (is_standby && state.open.is_empty()) {
+                self.dial(peer);
+            }
+        }
         let others: Vec<_> = state.open.iter().filter(|connection| Some(connection.node) != route.avoid).collect();
         let other = others.get(random() as usize % others.len().max(1)).copied();
         other.or(state.open.first()).cloned().map(Ok)
@@ -189,14 +237,30 @@ impl Pool {
         if let Err(error) = self.on_open(&address, &connection, welcome) {
             return drop(self.on_failure(&address, None, &error));
         }
-        let cause = connection.run(link, |map| self.on_map(&mut locked(&self.state), map)).await;
+        let on_map = |map| {
+            let mut state = locked(&self.state);
+            // A move may have left the connection behind.
+            if state.is_open(&connection) {
+                state.on_map(map);
+            }
+        };
+        let cause = connection.run(link, on_map).await;
         connection.end(&self.on_failure(&address, Some(&connection), &Error::lost(cause.message())));
     }
 
     fn on_open(&self, address: &Address, connection: &Arc<Connection>, welcome: Welcome) -> Result<()> {
         let mut state = locked(&self.state);
-        // Behind a forwarded port, an address of the map may lead to another cluster. Those of the URL are trusted.
-        if ![0, welcome.identity].contains(&state.peer(address).identity) && !self.seeds.contains(address) {
+        let map = welcome.shard_map.unwrap_or_default();
+        let lineage = map.lineage.clone().unwrap_or_default();
+        if state.cluster.is_succeeded_by(&lineage) {
+            state.move_to(vec![address.clone()]);
+        } else if let Some(objection) = state.cluster.objection_to(&lineage) {
+            return Err(Error::lost(objection));
+        } else if !state.is_member(address) {
+            return Err(Error::lost("it is neither a member nor the successor"));
+        }
+        // Behind a forwarded port, an address of the map may lead to another cluster. The seeds are trusted.
+        if ![0, welcome.identity].contains(&state.peer(address).identity) && !state.cluster.seeds.contains(address) {
             return Err(Error::lost("it leads to another node than the cluster's map says"));
         }
         if state.connection_to(connection.node).is_some() {
@@ -206,7 +270,7 @@ impl Pool {
         state.has_connected = true;
         let peer = state.peer(address);
         (peer.backoff, peer.failure) = (Backoff::DIAL, None);
-        self.on_map(&mut state, welcome.shard_map.unwrap_or_default());
+        state.on_map(map);
         self.changed.notify_waiters();
         Ok(())
     }
@@ -221,20 +285,13 @@ impl Pool {
         peer.has_task = false;
         peer.not_before = now + peer.backoff.pause();
         peer.failure = Some((now, error.clone()));
+        let successor = successor_in(cause);
+        // The successor's name may still lead to the retired cluster.
+        if !successor.is_empty() && !successor.contains(address) && state.is_member(address) {
+            state.move_to(successor);
+        }
         self.changed.notify_waiters();
         error
-    }
-
-    fn on_map(&self, state: &mut State, map: ShardMap) {
-        state.peers.iter_mut().for_each(|peer| peer.node = None);
-        for node in &map.nodes {
-            if let Ok(port) = u16::try_from(node.port) {
-                let peer = state.peer(&Address { host: node.host.clone(), port });
-                (peer.node, peer.identity) = (Some(node.id), node.identity);
-            }
-        }
-        state.peers.retain(|peer| peer.node.is_some() || peer.has_task || self.seeds.contains(&peer.address));
-        state.map = map;
     }
 
     pub fn check_open(&self) -> Result<()> {
@@ -248,7 +305,7 @@ impl Pool {
     /// Why no connection is open, if none is.
     pub fn outage(&self) -> Option<Error> {
         let state = locked(&self.state);
-        let latest = state.peers.iter().filter_map(|peer| peer.failure.as_ref()).max_by_key(|(at, _)| *at);
+        let latest = state.members().filter_map(|peer| peer.failure.as_ref()).max_by_key(|(at, _)| *at);
         latest.filter(|_| state.open.is_empty()).map(|(_, error)| error.clone())
     }
 

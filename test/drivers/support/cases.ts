@@ -9,8 +9,8 @@ export interface Case {
   readonly on: readonly Target[];
   /** It would starve the cases that run beside it. */
   readonly alone?: boolean;
-  /** Its first client connects through the proxy. */
-  readonly proxy?: boolean;
+  /** Its first client connects through the proxy, which may play two regions. */
+  readonly proxy?: boolean | 'regions';
   readonly steps: readonly Step[];
 }
 

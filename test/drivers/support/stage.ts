@@ -61,7 +61,8 @@ export class Stage {
   async play(one: Case, target: Target, agent: Agent): Promise<void> {
     const nodePorts = this.#clusters[target === 'unsplit' ? 1 : 0].ports;
     const certificate = target === 'tls' ? this.#certificate : undefined;
-    const proxy = one.proxy === true ? await ClusterProxy.start(nodePorts, certificate) : null;
+    const start = one.proxy === 'regions' ? ClusterProxy.startWithRegions : ClusterProxy.start;
+    const proxy = one.proxy ? await start(nodePorts, certificate) : null;
     const [scheme, query] =
       target === 'tls' ? ['envelopedbs', `?ca=${this.#variables.ca}`] : ['envelopedb', ''];
     const bucket = `case-${++this.#runs}-x`;

@@ -44,18 +44,18 @@ class Connection(asyncio.BufferedProtocol):
     def __init__(
         self,
         hello: pb.Hello,
-        identity: int,
+        admit: Callable[[Connection, pb.Welcome], None],
         on_map: Callable[[pb.ShardMap], None],
         on_end: Callable[[Connection], None],
     ) -> None:
-        """Unless `identity` is 0, the node must have it."""
+        """`admit` raises an error if the node must not be used."""
         self.node = 0
         self.failure: Error | None = None
         self.transport: asyncio.Transport | None = None
         self._loop = asyncio.get_running_loop()
         self.greeted: asyncio.Future[pb.Welcome | Error] = self._loop.create_future()
         self._hello = hello
-        self._identity = identity
+        self._admit = admit
         self._on_map = on_map
         self._on_end = on_end
         self._request_bytes_max = _HELLO_BYTES_MAX
@@ -152,8 +152,7 @@ class Connection(asyncio.BufferedProtocol):
         elif kind == "welcome" and is_greeting:
             if response.welcome.version != self._hello.version:
                 raise error_of("PROTOCOL", f"the node speaks version {response.welcome.version}")
-            if self._identity not in (0, response.welcome.identity):
-                raise error_of("CONNECTION", "another node than the map's answers at this address")
+            self._admit(self, response.welcome)
             self.node = response.welcome.node_id
             self._request_bytes_max = response.welcome.request_bytes_max
             self._ticker = self._loop.call_later(TICK_SECONDS, self._on_tick)

@@ -9,11 +9,13 @@ from bisect import bisect_right
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from ipaddress import ip_address
 from time import monotonic
 
 from ._connection import BadCertificateError, Connection, network_error
 from ._errors import Error, error_of
+from ._known_cluster import KnownCluster, successor_in
 from ._url import Address, Url
 from .v1 import envelopedb_pb2 as pb
 
@@ -80,6 +82,7 @@ class Pool:
         self.last_failure = ""
         self._settings = settings
         self._on_dialled = on_dialled
+        self._cluster = KnownCluster(settings.url.addresses)
         self._targets: dict[Address, _Target] = {}
         self._identities: dict[Address, int] = {}
         self._first_slots = [0]
@@ -106,7 +109,7 @@ class Pool:
 
     def dial_all(self) -> None:
         if not self.open:
-            for address in self._settings.url.addresses:
+            for address in (*self._cluster.seeds, *self._cluster.standbys):
                 self._dial(address)
         for node, address in self.nodes.items():
             if node not in self.open:
@@ -139,13 +142,11 @@ class Pool:
 
     async def _run_dial(self, address: Address, target: _Target) -> None:
         await asyncio.sleep(target.not_before - monotonic())
-        if address not in self._settings.url.addresses and address not in self._identities:
+        if not self._is_member(address) and address not in self._cluster.standbys:
             target.dial = None  # It has left the map meanwhile.
             self._on_dialled(None)
             return
-        # Behind a forwarded port, an address of the map may lead to another cluster. The URL's are trusted.
-        identity = 0 if address in self._settings.url.addresses else self._identities.get(address, 0)
-        connection = await self._greet_first(address, identity)
+        connection = await self._greet_first(address)
         target.dial, target.failure = None, connection.failure
         if connection.failure is None:
             self._has_connected = True
@@ -157,27 +158,51 @@ class Pool:
         else:
             target.failures += 1
             target.not_before = monotonic() + backoff(target.failures, 0.05, 1)
-            self.last_failure = f"{address}: {connection.failure.message}"
+            if self._is_member(address):
+                self.last_failure = f"{address}: {connection.failure.message}"
             self._on_dialled(self._verdict())
 
-    def _new_connection(self, identity: int) -> Connection:
-        connection = Connection(self._settings.hello, identity, self._on_map, self._on_end)
+    def _is_member(self, address: Address) -> bool:
+        return address in self._cluster.seeds or address in self._identities
+
+    def _admit(self, address: Address, connection: Connection, welcome: pb.Welcome) -> None:
+        cluster, lineage = self._cluster, welcome.shard_map.lineage
+        if cluster.is_succeeded_by(lineage):
+            self._move([address], connection)
+        elif objection := cluster.objection_to(lineage):
+            raise error_of("CONNECTION", objection)
+        elif not self._is_member(address):
+            raise error_of("CONNECTION", "the node is neither a member nor the successor")
+        # Behind a forwarded port, an address of the map may lead to another cluster. The seeds are trusted.
+        elif address not in cluster.seeds and self._identities[address] not in (0, welcome.identity):
+            raise error_of("CONNECTION", "another node than the map's answers at this address")
+
+    def _move(self, seeds: list[Address], kept: Connection) -> None:
+        """The successor has the lane of each write that it has, so calls are simply repeated there."""
+        self._cluster = KnownCluster(seeds, needs_primary=True)
+        self._on_map(pb.ShardMap())
+        for connection in self.connections - {kept}:
+            connection.end(error_of("CONNECTION", "the cluster has moved"))
+
+    def _new_connection(self, address: Address) -> Connection:
+        admit, on_end = partial(self._admit, address), partial(self._on_end, address)
+        connection = Connection(self._settings.hello, admit, self._on_map, on_end)
         self.connections.add(connection)
         return connection
 
-    async def _greet_first(self, address: Address, identity: int) -> Connection:
+    async def _greet_first(self, address: Address) -> Connection:
         """Of a name's addresses, the first that welcomes or refuses the client, or else the last to fail."""
         try:
             untried = await _resolve(address)
         except (OSError, ValueError, OverflowError, RuntimeError) as cause:
-            connection = self._new_connection(identity)
+            connection = self._new_connection(address)
             connection.end(network_error(cause))
             return connection
         running: dict[asyncio.Task[None], Connection] = {}
         try:
             while True:
                 if untried:
-                    connection = self._new_connection(identity)
+                    connection = self._new_connection(address)
                     greeting = self._greet(connection, untried.pop(0), address.host)
                     running[asyncio.create_task(greeting)] = connection
                 delay = NEXT_ADDRESS_SECONDS if untried else None
@@ -219,7 +244,7 @@ class Pool:
     def _verdict(self) -> Error | None:
         """Gives up if all addresses have failed: at first for any reason, later only for lasting ones."""
         failures: dict[Address, Error] = {}
-        for address in (*self._settings.url.addresses, *self.nodes.values()):
+        for address in (*self._cluster.seeds, *self.nodes.values()):
             failure = self._targets.setdefault(address, _Target()).failure
             if self.open or failure is None or (self._has_connected and not _is_lasting(failure)):
                 return None
@@ -231,15 +256,20 @@ class Pool:
         return error_of(code, f"cannot connect to {reasons}")
 
     def _on_map(self, shard_map: pb.ShardMap) -> None:
+        self._cluster.learn(shard_map.lineage)
         self.nodes = {node.id: Address(node.host, node.port) for node in shard_map.nodes}
         self._identities = {Address(node.host, node.port): node.identity for node in shard_map.nodes}
         self._first_slots = [shard.first_slot for shard in shard_map.shards] or [0]
         self._leaders = [shard.leader for shard in shard_map.shards] or [0]
 
-    def _on_end(self, connection: Connection) -> None:
+    def _on_end(self, address: Address, connection: Connection) -> None:
         self.connections.discard(connection)
         if self.open.get(connection.node) is connection:
             del self.open[connection.node]
+        successor = successor_in(connection.failure.message if connection.failure else "")
+        # The successor's name may still lead to the retired cluster.
+        if successor and address not in successor and self._is_member(address):
+            self._move(successor, connection)
 
 
 def _is_lasting(error: Error) -> bool:
