@@ -52,6 +52,10 @@ export const STANDBY_COMMANDS: readonly Subcommand[] = [
     ],
     options: {
       node: { ...NODE_OPTION, description: 'Any node of the promoted cluster' },
+      values: textOption(
+        'DIR',
+        'Also write the values and deletions into this new directory, as one export for each bucket',
+      ),
       ...TLS_FLAGS,
       ...LOGIN_FLAGS,
     },

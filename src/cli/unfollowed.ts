@@ -1,7 +1,8 @@
 /** `envelopedb unfollowed`. */
 
+import { join } from 'node:path';
 import { PromotionLink } from '../backup/standby/promotion_link.ts';
-import { listUnfollowed, type Unfollowed } from '../backup/standby/unfollowed.ts';
+import { listUnfollowed, type Unfollowed, type ValueReceiver } from '../backup/standby/unfollowed.ts';
 import { parseAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { seamsFor } from '../client/seams.ts';
@@ -20,7 +21,9 @@ import { Printer } from './printer.ts';
 import { Progress } from './progress.ts';
 import { withScratch } from './scratch.ts';
 import { accessOf } from './security_flags.ts';
+import { shellWord } from './shell_word.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';
+import { ValueFiles } from './value_files.ts';
 
 const REPLY_MS = 30_000;
 
@@ -28,6 +31,8 @@ export async function runUnfollowed(directory: string, values: Values): Promise<
   const disk = offlineDisk();
   assertStore(disk, directory);
   const node = given('--node', parseAddress(String(values.node)));
+  const folder = String(values.values).trim();
+  using files = folder === '' ? null : new ValueFiles(folder);
   const link = new PromotionLink([node], { ...seamsFor(accessOf(values)), secrets: nodeSecrets }, REPLY_MS);
   const [printer, progress] = [new Printer(process.stdout), new Progress(process.stderr)];
   let count = 0;
@@ -43,7 +48,19 @@ export async function runUnfollowed(directory: string, values: Values): Promise<
         .line(line)
         .then((isRead) => done(isRead ? null : new EnvelopeError('CLOSED', 'the output is closed')), done);
   }
-  const options = { disk, clock: new NodeClock(), compressions: nodeCompressions, directory, link, onFound };
+  const receiver: ValueReceiver | null = files && {
+    onRecord: (bucket, record) => files.add(bucket, record),
+    onWarning: (message) => void process.stderr.write(`${message}\n`),
+  };
+  const options = {
+    disk,
+    clock: new NodeClock(),
+    compressions: nodeCompressions,
+    directory,
+    link,
+    onFound,
+    ...(receiver && { values: receiver }),
+  };
   const release = lockToRead(directory);
   try {
     // Beside the tables, so that they can be linked.
@@ -51,6 +68,16 @@ export async function runUnfollowed(directory: string, values: Values): Promise<
       runToEnd(listUnfollowed({ ...options, scratch, onProgress: (text) => progress.note(text) })),
     );
     progress.end();
+    files?.finish();
+    for (const [bucket, name] of files?.names ?? []) {
+      const words = [
+        shellWord(join(folder, name)),
+        `--bucket=${shellWord(bucket)}`,
+        '--node',
+        shellWord(String(values.node)),
+      ];
+      process.stderr.write(`to write them again: envelopedb import ${words.join(' ')}\n`);
+    }
     if (count === 0) await printer.line(`${directory} has nothing that the new cluster lacks`);
     else process.exitCode = NOT_ALL_COPIED;
     if (unknown.length > 0)

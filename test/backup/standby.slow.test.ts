@@ -1,14 +1,34 @@
+import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { cancelPromotion } from '../../src/backup/standby/promote.ts';
 import { PromotionLink } from '../../src/backup/standby/promotion_link.ts';
 import { listUnfollowed } from '../../src/backup/standby/unfollowed.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { removeTree } from '../../src/directory/paths.ts';
+import { formatJson } from '../../src/tools/exchange/json_format.ts';
+import { readWrites } from '../../src/tools/exchange/read_writes.ts';
 import { ProxyRig } from '../proxy/rig.ts';
 import { ShardRig } from '../shards/rig.ts';
 import { QUIET, runTool } from '../shards/tool_rig.ts';
 import { A, B, LOST, primary, Transfers } from './standby_load.ts';
 import { addressOf, DIRECTORY, StandbyRig } from './standby_rig.ts';
+
+/** For each key, its writes and the reads that show it. */
+const LOST_WRITES = {
+  hash: [
+    ['HSET hash a 1 b 2', 'HPEXPIREAT hash 4102444800000 FIELDS 1 a'],
+    ['HGETALL hash', 'HPEXPIRETIME hash FIELDS 2 a b'],
+  ],
+  list: [
+    ['RPUSH list a b', 'PEXPIREAT list 4102444800000'],
+    ['LRANGE list 0 -1', 'PEXPIRETIME list'],
+  ],
+  ranks: [['ZADD ranks 1.5 a'], ['ZRANGE ranks 0 -1 WITHSCORES']],
+  stream: [['XADD stream 1-1 a b'], ['XRANGE stream - +']],
+  json: [['JSON.SET json $ [1,2]'], ['JSON.GET json']],
+  series: [['TS.ADD series 1 2'], ['TS.RANGE series - +']],
+  points: [['VADD points VALUES 2 1 0 east'], ['VEMB points east']],
+};
 
 describe('a planned switch', () => {
   it("loses no transfer across shards, and the proxy's clients only pause", () => {
@@ -205,12 +225,19 @@ describe('a promotion without the primary', () => {
     expect(() => standby.run(cancelPromotion)).toThrow(/promoted already/);
   });
 
-  it('leaves the old primary its data, and lists what only that has', () => {
+  it('leaves the old primary its data, and lists what only that has, with the values', async () => {
     const rig = primary();
     rig.client().ask('MSET kept 1 removed 1 changed 1');
     const standby = new StandbyRig(rig, 'server').startAll().catchUp();
     rig.network.block('standby1', 'node1');
     rig.client().pipeline('DEL removed', 'INCR changed', 'SADD added x', 'ACL SETUSER eve');
+    rig.client().pipeline(...Object.values(LOST_WRITES).flatMap(([writes]) => writes));
+    const reads = [
+      'MGET kept removed changed',
+      'SMEMBERS added',
+      ...Object.values(LOST_WRITES).flatMap(([, read]) => read),
+    ];
+    const lost = rig.client().pipeline(...reads);
     rig.operate('SHARD SPLIT INTO 4');
     rig.crash(1);
     rig.network.healAll();
@@ -223,11 +250,16 @@ describe('a promotion without the primary', () => {
     old.setAside = 'monday';
     expect(old.startAll().catchUp().client().ask('MGET removed added fresh')).toEqual(['1', null, '1']);
     const found: string[] = [];
+    const lines: Buffer[] = [];
     const unknown = runTool(rig, old.machines[0], ({ disk, clock }) => {
       const network = rig.network.attach(old.machines[0].process, 'tool');
       const link = new PromotionLink([addressOf('standby1')], { ...QUIET, network, clock }, 5000);
       return listUnfollowed({
         ...{ ...QUIET, disk, clock, link, directory: `${DIRECTORY}/set-aside-1`, scratch: '/scratch' },
+        values: {
+          onRecord: (_bucket, record) => lines.push(formatJson(record)),
+          onWarning: (text) => found.push(text),
+        },
         *onFound(one) {
           yield null;
           found.push(one.change === 'setting' ? one.name : `${one.change} ${fromUtf8(one.key)}`);
@@ -235,9 +267,16 @@ describe('a promotion without the primary', () => {
       });
     });
     expect([found.sort(), unknown]).toEqual([
-      ['deleted removed', 'users', 'written added', 'written changed'],
+      [
+        'deleted removed',
+        'users',
+        ...['added', 'changed', ...Object.keys(LOST_WRITES)].map((key) => `written ${key}`),
+      ].sort(),
       [],
     ]);
+    for await (const { words } of readWrites(Readable.from(lines), null))
+      expect(String(standby.client().ask(words))).not.toMatch(/^-/);
+    expect(standby.client().pipeline(...reads)).toEqual(lost);
 
     // The word has acted, so a later promotion is safe from it.
     old.promote();

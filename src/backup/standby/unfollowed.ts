@@ -17,13 +17,16 @@ import { LiveKeys } from '../../kv/records/live_keys.ts';
 import { decodeStored } from '../../kv/records/stored_value.ts';
 import { DEFAULT_BUCKET, type OfKey, SYSTEM_BUCKET } from '../../kv/requests/request.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
+import { Slices } from '../../kv/slices.ts';
 import { Log } from '../../log/log.ts';
 import { readState } from '../../lsm/store_files.ts';
+import { type Entry, type KindRecord, toBuffer } from '../../tools/exchange/record.ts';
 import { GROUP } from '../../tools/inspect/new_store.ts';
 import { HISTORY_KEY, packEntries } from '../../wire/backup/history_transfer.ts';
 import { CARRIED_BYTES_MAX, type GroupIndex, type Promotion } from '../../wire/backup/promotion.ts';
 import { linkTables } from '../follower/checkpoint.ts';
 import { Replay, type ReplayedGroup, type ReplayOptions } from '../restore/replay.ts';
+import { exportStoredKey } from '../undo/stored_key.ts';
 import { bytesIn, itemsIn, type PromotionLink } from './promotion_link.ts';
 
 const WAIT_MS = 60_000;
@@ -31,6 +34,9 @@ const RUN_BYTES = 1024 * 1024;
 const KEYS_PER_STEP = 1000;
 /** The keys of the system bucket that clients change. */
 const SETTINGS = ['users', 'functions'];
+
+/** In an export, an expiry in the past deletes the key. */
+const DELETION = { value: Buffer.alloc(0), expiresAtMs: 1e12 };
 
 export type Unfollowed =
   | ({ readonly change: 'written' | 'deleted' } & OfKey)
@@ -45,6 +51,14 @@ export interface UnfollowedOptions extends Pick<ReplayOptions, 'disk' | 'clock' 
   readonly link: PromotionLink;
   readonly onFound: (found: Unfollowed) => Steps<void>;
   readonly onProgress: (text: string) => void;
+  /** Gets the export that repeats the writes and deletions. Without it, no value is read. */
+  readonly values?: ValueReceiver;
+}
+
+export interface ValueReceiver {
+  /** The record is valid only during the call. */
+  onRecord(bucket: string, record: Entry | KindRecord): void;
+  onWarning(message: string): void;
 }
 
 interface Slots {
@@ -168,8 +182,10 @@ function* listWritten(held: readonly Held[], promotion: Promotion, options: Unfo
         if (
           revision > index ||
           promotion.aborted.some((one) => one.group === group && one.index === revision)
-        )
+        ) {
           yield* options.onFound({ change: 'written', bucket, key });
+          if (options.values) yield* exportKey(replica.keys, bucket, toBuffer(key), options.values);
+        }
         if (++count % KEYS_PER_STEP > 0) continue;
         options.onProgress(`reading the node's keys: ${count}`);
         yield null;
@@ -180,8 +196,22 @@ function* listWritten(held: readonly Held[], promotion: Promotion, options: Unfo
   }
 }
 
+function* exportKey(keys: LiveKeys, bucket: string, key: Buffer, values: ValueReceiver): Steps<void> {
+  const found = keys.find(bucket, key);
+  if (found === null) return;
+  let count = 0;
+  const work = exportStoredKey(keys, { bucket, key }, found, {
+    onEntry: (entry) => values.onRecord(bucket, entry),
+    onRecords(records) {
+      for (const record of records) values.onRecord(bucket, { ...record, key, isFirst: count++ === 0 });
+    },
+    onWarning: (message) => values.onWarning(message),
+  });
+  for (const slices = new Slices(work); slices.next() === 'unfinished';) yield null;
+}
+
 function* listDeleted(held: readonly Held[], promotion: Promotion, options: UnfollowedOptions): Steps<void> {
-  const { link, onFound, onProgress } = options;
+  const { link, onFound, onProgress, values } = options;
   let count = 0;
   for (const name of itemsIn(yield* link.read(['LIST', 'BUCKETS'], DEFAULT_BUCKET, WAIT_MS))) {
     const bucket = fromUtf8(bytesIn(name) ?? new Uint8Array(0));
@@ -200,8 +230,10 @@ function* listDeleted(held: readonly Held[], promotion: Promotion, options: Unfo
       for (const keys of inBatches(scanned.filter(isMissing))) {
         const revisions = yield* link.ask({ type: 'revisions', bucket, keys }, WAIT_MS);
         for (const [at, key] of keys.entries())
-          if (revisions[at] > 0 && revisions[at] <= positionOf(promotion, key).index)
+          if (revisions[at] > 0 && revisions[at] <= positionOf(promotion, key).index) {
             yield* onFound({ change: 'deleted', bucket, key });
+            values?.onRecord(bucket, { ...DELETION, key: toBuffer(key) });
+          }
       }
       count += scanned.length;
       onProgress(`reading the new cluster's keys: ${count}`);

@@ -1,4 +1,4 @@
-/** Reads a key of the replay as the commands that build it, with the exporter of its kind. */
+/** Reads a key of the replay as the commands that build it or as the records of an export, with the exporter of its kind. */
 
 import { EnvelopeError } from '../../base/errors.ts';
 import { DATA_COMMANDS, KINDS } from '../../kinds/index.ts';
@@ -12,9 +12,10 @@ import type { OfKey } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { printable } from '../../protocol/arguments.ts';
+import type { ExportRecord } from '../../protocol/kind_exchange.ts';
 import { joinedCommands } from '../../tools/exchange/joined_commands.ts';
 import type { Command } from '../../tools/exchange/key_writer.ts';
-import { commandsOfEntry, toBuffer } from '../../tools/exchange/record.ts';
+import { commandsOfEntry, type Entry, toBuffer } from '../../tools/exchange/record.ts';
 import { type Digest, ValueDigest } from './value_digest.ts';
 
 const CANNOT_READ = 'no exporter can read it';
@@ -31,41 +32,61 @@ export interface StoredKey {
   readonly endsAtMs: number;
 }
 
+export interface RecordReceiver {
+  /** Gets a string or a document. Like the records, it is valid only during the call. */
+  onEntry(entry: Entry): void;
+  /** Gets the next records of any other type. */
+  onRecords(records: readonly ExportRecord[]): void;
+  onWarning(message: string): void;
+}
+
+type NamedKey = OfKey & { readonly key: Buffer };
+
 /** @param found What `keys` has just found under that name. */
 export function* readStoredKey(
   keys: LiveKeys,
-  { bucket, key }: OfKey & { readonly key: Buffer },
+  name: NamedKey,
   found: StoredValue,
   receiver: KeyReceiver,
 ): Work<StoredKey> {
   const digest = new ValueDigest();
-  const ends = [found.expiresAtMs, found.tag === TIMED_TAG ? memberTimesOf(found).endsAtMs : NEVER];
-  const endsAtMs = toWallMs(keys.state, ends.includes(NEVER) ? Math.max(...ends) : Math.min(...ends));
+  const endsAtMs = endOf(keys, found);
+  yield* exportStoredKey(keys, name, found, {
+    onEntry(entry) {
+      digest.add(entry.value);
+      for (const words of commandsOfEntry(entry)) receiver.onCommand(words);
+    },
+    onRecords(records) {
+      digest.addRecords(records, name.key);
+      for (const words of joinedCommands(records)) receiver.onCommand(words);
+    },
+    onWarning: (message) => receiver.onWarning(message),
+  });
+  return { digest, endsAtMs };
+}
+
+/** Like `readStoredKey`, but gives what an export has of the key. */
+export function* exportStoredKey(
+  keys: LiveKeys,
+  { bucket, key }: NamedKey,
+  found: StoredValue,
+  receiver: RecordReceiver,
+): Work<void> {
+  const endsAtMs = endOf(keys, found);
   const exchange = exchangeOf(found, KINDS);
   keys.touchedBytes = 0;
   try {
     if (exchange === null) {
       const value = keys.asString(found)?.value;
       if (value === undefined) throw cannotRead({ bucket, key }, CANNOT_READ);
-      digest.add(value);
       const expiresAtMs = endsAtMs === NEVER ? null : endsAtMs;
-
-      for (const words of commandsOfEntry({
-        key,
-        value: toBuffer(value),
-        expiresAtMs,
-        isDocument: isDocument(found),
-      }))
-        receiver.onCommand(words);
+      receiver.onEntry({ key, value: toBuffer(value), expiresAtMs, isDocument: isDocument(found) });
       yield 2 * recordCost(key.length, value.length);
     } else {
       const reads = new OwnReads(keys, { bucket, commands: DATA_COMMANDS, cannotRead: CANNOT_READ });
       yield* runExporter(exchange.exportKey(key), reads, function* (step) {
         if ('warning' in step) receiver.onWarning(`bucket ${bucket}: ${step.warning}`);
-        else {
-          digest.addRecords(step.records, key);
-          for (const words of joinedCommands(step.records)) receiver.onCommand(words);
-        }
+        else receiver.onRecords(step.records);
         keys.touchedBytes = 0;
         yield 1;
         return 'more';
@@ -75,7 +96,11 @@ export function* readStoredKey(
     const result = wrongTypeResult(error);
     throw cannotRead({ bucket, key }, result.type === 'error' ? result.message : CANNOT_READ);
   }
-  return { digest, endsAtMs };
+}
+
+function endOf({ state }: LiveKeys, found: StoredValue): number {
+  const ends = [found.expiresAtMs, found.tag === TIMED_TAG ? memberTimesOf(found).endsAtMs : NEVER];
+  return toWallMs(state, ends.includes(NEVER) ? Math.max(...ends) : Math.min(...ends));
 }
 
 function cannotRead({ bucket, key }: OfKey, why: string): EnvelopeError {
