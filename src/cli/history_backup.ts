@@ -1,13 +1,13 @@
 /** `envelopedb backup` into a history: once, or with `--follow` until it is stopped. */
 
 import { existsSync, readdirSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { hostname, tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { Archiver, type ArchiverEvent } from '../backup/archiver/archiver.ts';
 import { WORK } from '../backup/archiver/vitals.ts';
 import { FOLDERS } from '../backup/history/names.ts';
 import { type Uploaded, uploadBackup } from '../backup/history/upload_backup.ts';
-import { parseAddresses, parseHost } from '../base/address.ts';
+import { isLoopback, parseAddresses, parseHost } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { renewedSeams } from '../client/seams.ts';
 import { isSystemEntry } from '../directory/paths.ts';
@@ -71,6 +71,7 @@ export async function backUpToHistory(address: string, values: Values): Promise<
         ...seams,
         from,
         others,
+        machine: isLoopback(from.host) ? hostname() : '',
         objects,
         clock: new NodeClock(),
         random: new NodeRandom(),
@@ -152,6 +153,8 @@ function reporter(address: string, progress: Progress): (event: ArchiverEvent) =
         return say(`continuing history ${event.history} in ${address} from ${localTime(event.momentMs)}`);
       case 'begun':
         return say(`storing history ${event.history} in ${address}, beginning with a base`);
+      case 'switched':
+        return say(`the cluster at ${event.addresses.join()} has taken over, and is backed up from now on`);
       case 'clock': {
         const difference = `${Math.round(Math.abs(event.aheadMs) / 1000)} s ${event.aheadMs > 0 ? 'ahead of' : 'behind'}`;
         return say(

@@ -9,6 +9,7 @@ import { HistoryStore, hasCode } from '../backup/history/history_store.ts';
 import { recentDrops } from '../backup/history/listing.ts';
 import { FOLDERS, parseLogName, stampText } from '../backup/history/names.ts';
 import { type Moment, type Outline, SPAN_BREAK_MS } from '../backup/history/outline.ts';
+import { takenUntilMs } from '../backup/history/switches.ts';
 import type { Expired } from '../backup/restore/expired_keys.ts';
 import { restoreMoment } from '../backup/restore/restore_moment.ts';
 import { Waits } from '../backup/waits.ts';
@@ -107,7 +108,16 @@ export async function announceMoment(
   const [{ timeMs }, { name, end }] = [moment.log, moment.line];
   output.write(`restoring the moment ${localTime(timeMs)} of history ${name}\n`);
   const isNewest = timeMs >= end.lastMoment.timeMs;
-  if (atMs !== null && atMs > timeMs + (isNewest ? 0 : SPAN_BREAK_MS)) {
+  const takenMs = takenUntilMs(moment.switches);
+  if (timeMs > takenMs)
+    output.write(
+      `a promotion has taken over ${localTime(takenMs)}, so the new cluster may lack writes of this moment\n`,
+    );
+  if (wanted.history === null && Math.min(wanted.timeMs, end.lastMoment.timeMs) > takenMs)
+    output.write(
+      `a promotion has lost the writes after ${localTime(takenMs)}: to restore those too, give ${historyOption} ${name}\n`,
+    );
+  else if (atMs !== null && atMs > timeMs + (isNewest ? 0 : SPAN_BREAK_MS)) {
     const why = isNewest ? 'the history ends there' : 'a gap follows it';
     output.write(`that is ${formatMs(atMs - timeMs)} before the time that you gave: ${why}\n`);
   }

@@ -108,6 +108,12 @@ function lineOf(item: Listed): string {
       return `no base     ${time} to ${localTime(item.toMs)}: it is missing, or its upload has not finished`;
     case 'base':
       return `base        ${time}`;
+    case 'switch': {
+      const { history, successor, isPlanned, hasLostMoments } = item;
+      if (isPlanned) return `switch      ${time}: history ${successor} continues it, with all writes`;
+      const lost = `, and may lack the writes of later moments: restore those with --history ${history}`;
+      return `failover    ${time}: history ${successor} continues that moment${hasLostMoments ? lost : ''}`;
+    }
     case 'missing':
       return `MISSING     ${item.address}`;
     case 'drop': {

@@ -7,6 +7,8 @@
  *
  * All state is in the store, so a restart goes on from there. Two archivers write objects of different names, and either
  * one's are enough for a restore.
+ *
+ * After a promotion the cuts are of the successor, whose history begins with notes of its ancestors (`switches.ts`) and a base.
  */
 
 import { EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
@@ -19,14 +21,16 @@ import { type MarkedEntry, NO_MOMENT } from '../../wire/backup/history_transfer.
 import { again, CLOCK_DIFFERENCE_MS_MAX, type Cut, CutTaker } from '../cluster/cut_taker.ts';
 import type { HeldGroup } from '../cluster/held_tables.ts';
 import { NodeLinks } from '../cluster/node_links.ts';
-import type { RemoteOptions } from '../cluster/remote_tables.ts';
+import { isLoginRefusal, type RemoteOptions } from '../cluster/remote_tables.ts';
 import { encodeContent } from '../history/contents.ts';
 import { HistoryStore, hasCode, type NamingStore } from '../history/history_store.ts';
-import { type BaseName, baseName, type LogName } from '../history/names.ts';
+import { type BaseName, baseName, clusterOf, type LogName } from '../history/names.ts';
 import { findMissing, GRACE_MS, newestBase, Pieces } from '../history/pieces.ts';
 import { prune } from '../history/pruning.ts';
+import { noteSwitches } from '../history/switches.ts';
 import { begin, Waits } from '../waits.ts';
 import { BaseTaker } from './base_taker.ts';
+import { KnownNodes } from './known_nodes.ts';
 import { type Chain, LogShipper } from './log_shipper.ts';
 import { type Task, Vitals } from './vitals.ts';
 
@@ -41,6 +45,8 @@ const LOG_BYTES_MIN = 256 * 1024 * 1024;
 const LOG_REPLY_MS = 10_000;
 /** The pause after a failure doubles between these two. */
 const RETRY_MS = { first: 50, last: 1000, ofBase: 60_000 };
+/** The named node gets this long to give a first cut, before the addresses in the store are tried too. */
+const RECALL_AFTER_MS = 2000;
 /** A single backup gives up after failing for this long. */
 const PATIENCE_MS = 10_000;
 
@@ -56,6 +62,8 @@ export interface Following {
 export type ArchiverEvent =
   | { readonly type: 'resumed'; readonly history: string; readonly momentMs: number }
   | { readonly type: 'begun'; readonly history: string }
+  /** The cluster with these members was promoted from the one whose history was being stored. */
+  | { readonly type: 'switched'; readonly addresses: readonly string[] }
   /** This machine's clock has begun to differ from the nodes'. */
   | { readonly type: 'clock'; readonly aheadMs: number }
   | { readonly type: 'gap'; readonly why: string; readonly momentMs: number }
@@ -76,6 +84,8 @@ export interface ArchiverOptions extends RemoteOptions {
   readonly random: Random;
   readonly compressions: readonly Compression[];
   readonly bytesPerSecond: number;
+  /** The name of this machine, if the nodes' addresses mean something else on another one. */
+  readonly machine?: string;
   /** Null makes one base, which is a backup of one moment, and ends. */
   readonly following: Following | null;
   readonly onEvent: (event: ArchiverEvent) => void;
@@ -97,6 +107,7 @@ export class Archiver {
   readonly #store: HistoryStore;
   readonly #cuts: CutTaker;
   readonly #shipper: LogShipper;
+  readonly #knownNodes: KnownNodes;
   readonly #logLinks: NodeLinks;
   readonly #baseLinks: NodeLinks;
   /** The cuts to store, oldest first. The first may be in progress. */
@@ -108,6 +119,8 @@ export class Archiver {
   #baseBytes = 0;
   /** Until a task has succeeded once, an error that needs a person ends the archiver. */
   readonly #hasSucceeded = new Set<Task>();
+  /** The store may yet tell of other nodes than those that the user has named. */
+  #isRecalling: boolean;
   #whyStop: Error | null = null;
 
   constructor(options: ArchiverOptions) {
@@ -115,7 +128,13 @@ export class Archiver {
     this.vitals = new Vitals(options.clock);
     this.#waits = new Waits(options.clock);
     this.#store = new HistoryStore(options.objects, this.#waits, () => this.vitals.onListed());
-    this.#cuts = new CutTaker(options, this.#waits);
+    this.#cuts = new CutTaker({ ...options, followsSuccessor: options.following !== null }, this.#waits);
+    this.#knownNodes = new KnownNodes(
+      this.#store,
+      [options.from, ...(options.others ?? [])],
+      options.machine ?? '',
+    );
+    this.#isRecalling = options.following !== null;
     this.#logLinks = new NodeLinks(options, LOG_REPLY_MS);
     this.#baseLinks = new NodeLinks(options);
     this.#shipper = new LogShipper({
@@ -157,7 +176,7 @@ export class Archiver {
       // A single backup needs only the first moment after its tables.
       yield* this.#waits.until(() => following !== null || !this.#pending?.moment);
       const beganAtMs = clock.monotonicMs();
-      const cut = yield* this.#retry('cut', () => this.#cuts.take(this.#isKnown));
+      const cut = yield* this.#retry('cut', () => this.#takeCut());
       const aheadMs = this.#cuts.clockAheadMs;
       const isClockWrong = Math.abs(aheadMs) > CLOCK_DIFFERENCE_MS_MAX;
       if (isClockWrong && !wasClockWrong) onEvent({ type: 'clock', aheadMs });
@@ -171,6 +190,28 @@ export class Archiver {
       if (following !== null) yield* this.#cuts.report(() => this.#ageMs());
       yield* this.#waits.until(() => this.#lastCut === null, dueMs - clock.monotonicMs());
     }
+  }
+
+  *#takeCut(): Steps<Cut | 'unchanged'> {
+    const wasRecalling = this.#isRecalling;
+    try {
+      return yield* this.#cuts.take(this.#isKnown);
+    } catch (error) {
+      // The named node may have become a standby, which refuses a backup.
+      throw wasRecalling && hasCode(error, 'REPLY') && !isLoginRefusal(error) ? again(error.message) : error;
+    }
+  }
+
+  *#recallNodes(): Steps<void> {
+    yield* this.#waits.until(() => this.#waiting.length > 0, RECALL_AFTER_MS);
+    const known = yield* this.#retry('log', () => this.#knownNodes.load());
+    const { history } = this.#cuts;
+    // If any other cluster answers at the named address, the user means that one.
+    if (known !== null && (history === null || [known.history, ...known.ancestors].includes(history))) {
+      const members = known.members.map((address) => ({ id: 0, address }));
+      this.#cuts.recall(known.history, members, known.standbys);
+    }
+    this.#isRecalling = false;
   }
 
   readonly #isKnown = (history: string, entries: readonly MarkedEntry[]): boolean => {
@@ -190,7 +231,12 @@ export class Archiver {
   #enqueue(cut: Cut): void {
     const waiting = this.#waiting;
     if (waiting.push(cut) > WAITING_CUTS_MAX) {
-      const gapsMs = waiting.slice(2).map(({ beganAtMs }, at) => beganAtMs - waiting[at].beganAtMs);
+      // The last cut of a history stays.
+      const gapsMs = waiting
+        .slice(2)
+        .map(({ beganAtMs, history }, at) =>
+          history === waiting[at + 1].history ? beganAtMs - waiting[at].beganAtMs : Number.POSITIVE_INFINITY,
+        );
       waiting.splice(1 + gapsMs.indexOf(Math.min(...gapsMs)), 1);
     }
     this.#lastCut = cut;
@@ -214,20 +260,42 @@ export class Archiver {
     let history: string | null = null;
     /** How long the last two cuts took to store. An outage prolongs only one. */
     let tookMs = [0, 0];
+    if (following !== null) yield* this.#recallNodes();
     for (;;) {
       yield* this.#waits.until(() => this.#waiting.length > 0);
       // A slow store gets fewer moments, so that it catches up.
       const skippedMs = this.#waiting[0].beganAtMs + 2 * Math.min(...tookMs);
-      while (this.#waiting.length > 1 && this.#waiting[1].beganAtMs <= skippedMs) this.#waiting.shift();
+      while (
+        this.#waiting[1]?.history === this.#waiting[0].history &&
+        this.#waiting[1].beganAtMs <= skippedMs
+      )
+        this.#waiting.shift();
       const [cut] = this.#waiting;
       const { chain } = shipper;
       if (cut.history !== history) {
+        if (cut.ancestors.some((ancestor) => ancestor.history === history))
+          onEvent({ type: 'switched', addresses: cut.members.map(({ address }) => address) });
         history = cut.history;
         shipper.chain = null;
+        this.#baseLinks.close();
+        this.#waits.wake();
         // Reading the newest base proves the key, before anything is written with it.
         yield* this.#retry('log', () => newestBase(this.#store));
+        const switches = cut.ancestors.map((one) => ({
+          ...one,
+          ancestor: one.history,
+          successor: cut.history,
+        }));
+        yield* this.#retry('log', () => noteSwitches(this.#store, switches));
         if (following !== null) yield* this.#resume(cut.history);
         else yield* this.#retry('log', () => shipper.chooseName(cut.history));
+        continue;
+      }
+      if (following !== null) yield* this.#retry('log', () => this.#knownNodes.save(cut));
+      // A chain that begins now could get no base, and another archiver may have stored the last writes.
+      if (following !== null && this.#isLeft(cut) && (chain === null || hasAll(chain, cut))) {
+        this.#waiting.shift();
+        this.#waits.wake();
       } else if (chain === null) {
         onEvent({ type: 'begun', history: yield* shipper.begin(cut) });
         this.#onShipped(cut);
@@ -254,9 +322,24 @@ export class Archiver {
     // Another archiver may have stored later cuts than the waiting ones, and than the one in progress.
     const resumedAtMs = this.#options.clock.monotonicMs();
     do {
+      // A cluster that was left gives no further cut.
+      const last = this.#waiting.findLastIndex((cut) => cut.history === history && this.#isLeft(cut));
+      if (last >= 0) return void this.#waiting.splice(0, last);
       this.#forgetCuts();
       yield* this.#waits.until(() => this.#waiting.length > 0);
     } while (this.#waiting[0].beganAtMs < resumedAtMs);
+  }
+
+  /** Whether another cluster serves in the place of the cut's. */
+  #isLeft({ history, successor }: Cut): boolean {
+    return successor.length > 0 || history !== this.#cuts.history;
+  }
+
+  /** The newest cut, if the chain's cluster can give a base. */
+  #cutForBase(chain: Chain): Cut | null {
+    const cut = this.#lastCut;
+    if (cut?.history !== clusterOf(chain.last.history)) return null;
+    return this.#options.following !== null && this.#isLeft(cut) ? null : cut;
   }
 
   #forgetCuts(): void {
@@ -272,12 +355,6 @@ export class Archiver {
     const { chain } = this.#shipper;
     if (chain !== null) this.#options.onEvent({ type: 'stored', cut, log: chain.last });
     this.#waits.wake();
-    // The backup would look healthy, while the writes go elsewhere.
-    if (cut.successor.length > 0 && this.#options.following !== null && chain?.base)
-      throw new EnvelopeError(
-        'RETIRED',
-        `the cluster has retired in favour of ${cut.successor.join()}, and the backup has all its writes: back up that one with --node`,
-      );
   }
 
   #onStored(chain: Chain): void {
@@ -295,6 +372,7 @@ export class Archiver {
     const isDue = (): boolean => {
       const { chain } = this.#shipper;
       if (chain === null || chain.defect !== null || this.#storedAtMs === null) return false;
+      if (this.#cutForBase(chain) === null) return false;
       if (chain.base === null || chain.logBytes > Math.max(LOG_BYTES_MIN, this.#baseBytes)) return true;
       return following !== null && chain.momentMs >= chain.base.timeMs + following.baseEveryMs;
     };
@@ -333,8 +411,8 @@ export class Archiver {
     const pieces = new Pieces(this.#store, clock.wallMs());
     yield* pieces.load(following?.graceMs ?? GRACE_MS);
     const { chain } = this.#shipper;
-    const cut = this.#lastCut;
-    if (chain === null || cut === null) throw again('the log has a gap');
+    const cut = chain && this.#cutForBase(chain);
+    if (chain === null || cut === null) throw again('the log has a gap, or another cluster is taking over');
     const onProgress = (bytes: number, of: number): void => onEvent({ type: 'uploading', bytes, of });
     const parts = {
       ...this.#options,
@@ -392,7 +470,10 @@ export class Archiver {
         this.vitals.onFailure(task, toError(error));
         onEvent({ type: 'trouble', task, error: toError(error), forMs });
       }
-      yield* this.#waits.pause(Math.min(pauseMs, task === 'base' ? RETRY_MS.ofBase : RETRY_MS.last));
+      // The failures of one cluster must not delay its successor's first base.
+      const { history } = this.#cuts;
+      const waitMs = Math.min(pauseMs, task === 'base' ? RETRY_MS.ofBase : RETRY_MS.last);
+      if (yield* this.#waits.until(() => this.#cuts.history !== history, waitMs)) pauseMs = RETRY_MS.first;
     }
   }
 
@@ -406,4 +487,8 @@ export class Archiver {
       hasCode(error, 'CONNECTION', 'CLOSED', 'STORE_UNAVAILABLE', 'DAMAGED_OBJECT')
     );
   }
+}
+
+function hasAll({ positions }: Chain, { entries }: Cut): boolean {
+  return entries.every(({ group, index }) => index <= (positions.get(group)?.index ?? 0));
 }

@@ -114,6 +114,7 @@ function* newestMoment(
 function* ask({ store, cuts, links }: ResumeParts, history: string, log: LogName): Steps<Verdict> {
   function* askFor(position: Position): Steps<Verdict> {
     const { group, index } = position;
+    if (cuts.history !== history) return 'unknown';
     const replicas = cuts.replicasOf(group);
     const leader = replicas.find(({ leads }) => leads);
     // A copy from before a split does not have the shard.

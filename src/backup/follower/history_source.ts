@@ -3,6 +3,8 @@
  *
  * The chain may end while the history goes on, as when one of two backups stops. The follower's place in another chain is then
  * found by the entries that it has, and so is that of a follower that comes from the cluster itself.
+ *
+ * After a promotion the history ends, and the follower goes on from the oldest base of its successor.
  */
 
 import { addTo } from '../../base/add_to.ts';
@@ -23,18 +25,20 @@ import {
   type LogName,
   logName,
   parseLogName,
+  type Switch,
   timeInName,
 } from '../history/names.ts';
 import {
   basesOf,
   type Moment,
   namesOf,
-  type Outline,
+  Outline,
   type Part,
   pathTo,
   readOutline,
   SPAN_BREAK_MS,
 } from '../history/outline.ts';
+import { clusterOfLine, descendsFrom, nearestOf } from '../history/switches.ts';
 import { CHECKED_TABLE_BYTES_MAX, checkTableFile } from '../history/table_check.ts';
 import { downloadBase, LOGS_AHEAD } from '../restore/restore_moment.ts';
 import { Waits } from '../waits.ts';
@@ -58,6 +62,8 @@ export interface HistorySourceOptions extends Partial<Formats> {
   readonly historyOption?: string;
   /** A follower without a copy begins with the newest moment at or before this time. Infinite for the newest of all. */
   readonly startMs: number;
+  /** It stays with its history after a promotion. */
+  readonly ignoresSuccessor?: boolean;
   /** The time between two listings. */
   readonly intervalMs?: number;
 }
@@ -77,6 +83,8 @@ export class HistorySource implements Source {
   #seekAtMs = 0;
   #silentAtMs = 0;
   #awaited: { readonly timeMs: number; readonly sinceMs: number } | null = null;
+  /** The other clusters that have log objects after `#last`, and whether each may be a successor. */
+  readonly #others = new Map<string, boolean>();
 
   constructor(options: HistorySourceOptions) {
     this.address = options.objects.address;
@@ -127,6 +135,7 @@ export class HistorySource implements Source {
       this.#last =
         history === null || (last !== null && history.split('-')[0] === last.history) ? last : null;
       this.#intake = intake;
+      this.#others.clear();
       this.#seekAtMs = 0;
       this.#silentAtMs = clock.monotonicMs() + SPAN_BREAK_MS;
     }
@@ -163,6 +172,10 @@ export class HistorySource implements Source {
           this.#seekAtMs = nowMs + SEEK_AFTER_POLLS * Math.max(intervalMs, nowMs - beganAtMs);
         }
       }
+      if (this.#planned.length === 0 && (yield* this.#hasSuccessor(log.history))) {
+        const gap = yield* this.#search('ahead', intake);
+        if (gap !== null && gap !== 'nothing') return gap;
+      }
       // Listing a folder takes as long as all its names do.
       if (this.#planned.length === 0)
         yield* this.#waits.pause(beganAtMs + Math.max(intervalMs, 2 * listingMs) - clock.monotonicMs());
@@ -176,6 +189,8 @@ export class HistorySource implements Source {
   *#chooseStart(history: string | null): Steps<Moment> {
     const outline = yield* readConfirmedOutline(this.#store);
     if (history !== null) {
+      const next = this.#successorOf(outline, yield* linesOf(this.#store, outline), history);
+      if (next !== null) return oldestOf(next.line);
       const { end } = yield* this.#lineOf(outline, history);
       return { log: end.lastMoment, stretch: end };
     }
@@ -245,9 +260,51 @@ export class HistorySource implements Source {
     const [own, cluster] = [logName(last), clusterOf(last.history)];
     const parse = (name: string): LogName | null => {
       const log = name === own ? null : parseLogName(name);
-      return log !== null && clusterOf(log.history) === cluster ? log : null;
+      const found = log && clusterOf(log.history);
+      if (found !== null && found !== cluster && !this.#others.has(found)) this.#others.set(found, true);
+      return found === cluster ? log : null;
     };
     return yield* this.#store.list(FOLDERS.log, parse, FOLDERS.log + timeInName(last.timeMs));
+  }
+
+  /** Whether a successor has a base. A switch is noted before the successor's first log object, so one look rules out a cluster. */
+  *#hasSuccessor(cluster: string): Steps<boolean> {
+    const others = this.#others;
+    if (this.#options.ignoresSuccessor || !others.values().some((isPossible) => isPossible)) return false;
+    const outline = new Outline(yield* this.#store.list(FOLDERS.bases, (name) => name));
+    for (const other of others.keys()) others.set(other, descendsFrom(outline, other, cluster));
+    return outline.bases.some(({ history }) => others.get(clusterOf(history)));
+  }
+
+  /** The nearest descendant of the cluster that can be restored. @throws EnvelopeError `USAGE` if there are two. */
+  #successorOf(
+    outline: Outline,
+    lines: readonly Line[],
+    cluster: string,
+  ): (Switch & { readonly line: Line }) | null {
+    if (this.#options.ignoresSuccessor) return null;
+    const { history } = this.#options;
+    const linesOfSwitch = ({ successor }: Switch): Line[] =>
+      lines.filter((line) => clusterOfLine(line) === successor);
+    const switches = outline.switches.filter(
+      (one) => one.ancestor === cluster && linesOfSwitch(one).length > 0,
+    );
+    const found = nearestOf(outline, switches).flatMap((one) =>
+      linesOfSwitch(one).map((line) => ({ ...one, line })),
+    );
+    if (found.length <= 1) return found[0] ?? null;
+    const named = found.filter(({ line }) => linesNamed([line], history ?? '').length > 0);
+    if (named.length === 1) return named[0];
+    throw this.#ambiguous(found.map(({ line }) => line));
+  }
+
+  /** Plans the rest of the copy's own history, as far as the successor has taken it over. Otherwise it is time for that one's base. */
+  *#switchTo(next: Switch, own: readonly Line[], intake: Intake): Steps<Gap | null> {
+    const isWanted = own.length === 1 && (next.isPlanned || (intake.log.last.timeMs ?? 0) < next.timeMs);
+    const outcome = isWanted ? yield* this.#planAlong(own[0], 'ahead', intake) : 'nothing';
+    if (outcome !== 'nothing') return outcome;
+    if (own.length === 0) return { gap: `${this.address} lacks the log that follows this copy` };
+    return { gap: `history ${next.successor} in ${this.address} has taken over`, isSwitch: true };
   }
 
   /**
@@ -283,6 +340,14 @@ export class HistorySource implements Source {
   *#search(tips: 'ahead' | 'any', intake: Intake): Steps<Gap | 'nothing' | null> {
     const { log } = intake;
     const outline = yield* readOutline(this.#store);
+    const all = outline.switches.length === 0 ? [] : yield* linesOf(this.#store, outline);
+    const next = this.#successorOf(outline, all, log.history);
+    if (next !== null)
+      return yield* this.#switchTo(
+        next,
+        all.filter((one) => clusterOfLine(one) === log.history),
+        intake,
+      );
     const line = yield* this.#lineOf(outline, log.history);
     const outcome = yield* this.#planAlong(line, tips, intake);
     if (outcome !== 'nothing') return outcome;
@@ -351,7 +416,9 @@ export class HistorySource implements Source {
 
   /** There is at least one. */
   *#linesOf(outline: Outline, cluster: string): Steps<Line[]> {
-    const { history } = this.#options;
+    // The user's settings may still name an ancestor.
+    const given = this.#options.history;
+    const history = descendsFrom(outline, cluster, clusterOf(given?.split('-')[0] ?? '')) ? null : given;
     const all = yield* linesOf(this.#store, outline);
     const named = history === null ? all : linesNamed(all, history);
     const lines = named.filter(({ end }) => clusterOf(end.first.history) === cluster);
@@ -378,6 +445,14 @@ export class HistorySource implements Source {
   *#positionsOf(log: LogName): Steps<readonly Position[]> {
     return (yield* this.#store.read<LogObject>(logName(log))).positions;
   }
+}
+
+/** The line's first restorable moment. */
+function oldestOf(line: Line): Moment {
+  const moments = [...partsOf(line).keys()].flatMap((stretch) =>
+    stretch.base !== null && stretch.firstMoment !== null ? { log: stretch.firstMoment, stretch } : [],
+  );
+  return moments.reduce((oldest, one) => (one.log.timeMs < oldest.log.timeMs ? one : oldest));
 }
 
 /** The objects that continue `last`. It stays with a writer, and ends at a fork of others, since those may be two lines. */

@@ -1,15 +1,17 @@
 /**
  * Chooses the moment that a restore makes: the newest at or before a time. It never passes over a missing object in silence,
- * and never chooses between two lines of writes, unless one has ended and the other was restored from all of it.
+ * and never chooses between two lines of writes, unless one was promoted from the other, or restored from all of it after its end.
+ * Writes that a promotion has lost are chosen only by the name of their history.
  */
 import { EnvelopeError } from '../../base/errors.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { BaseObject, LogObject } from './contents.ts';
 import { describeUnbased, holesOf, nameBefore, unbasedOf } from './damage.ts';
 import type { HistoryStore } from './history_store.ts';
-import { type Line, linesNamed, linesOf, originOf, partsOf } from './lines.ts';
-import { baseName, FOLDERS, logName, parseStamp } from './names.ts';
-import { basesOf, type Moment, namesOf, type Outline, spansOf } from './outline.ts';
+import { firstMsOf, type Line, linesNamed, linesOf, originOf, partsOf } from './lines.ts';
+import { baseName, clusterOf, FOLDERS, logName, parseStamp, type Switch } from './names.ts';
+import { basesOf, type Moment, namesOf, type Outline } from './outline.ts';
+import { clusterOfLine, descendsFrom, switchesFrom, takenUntilMs } from './switches.ts';
 
 export interface Formats {
   readonly formatTime: (timeMs: number) => string;
@@ -23,24 +25,34 @@ export interface MomentQuery extends Formats {
   readonly history: string | null;
   /** The option that names one. */
   readonly historyOption: string;
+  /** Unless a history is named, only this cluster and its ancestors count. */
+  readonly cluster?: string;
 }
 
 export interface Choice extends Moment {
   readonly line: Line;
+  /** To the clusters that descend from it. */
+  readonly switches: readonly Switch[];
 }
 
 /** @throws EnvelopeError `USAGE`, `DAMAGED_OBJECT` */
 export function* chooseMoment(store: HistoryStore, outline: Outline, query: MomentQuery): Steps<Choice> {
-  const { timeMs, history, formatTime } = query;
+  const { timeMs, history, cluster, formatTime } = query;
   const { address } = store.objects;
   const all = yield* linesOf(store, outline);
-  const lines = history === null ? all : linesNamed(all, history);
+  const isRelated = (line: Line): boolean =>
+    cluster === undefined ||
+    cluster === clusterOfLine(line) ||
+    descendsFrom(outline, cluster, clusterOfLine(line));
+  const lines = history === null ? all.filter(isRelated) : linesNamed(all, history);
   const choices: Choice[] = [];
   for (const line of lines) {
-    const moment = yield* newestOf(store, line, timeMs);
+    const switches = switchesFrom(outline, all, line);
+    const untilMs = history === null ? Math.min(timeMs, takenUntilMs(switches)) : timeMs;
+    const moment = yield* newestOf(store, line, untilMs);
     // Two lines have the same moments before they part.
     if (moment !== null && !choices.some(({ log }) => logName(log) === logName(moment.log)))
-      choices.push({ ...moment, line });
+      choices.push({ ...moment, line, switches });
   }
   if (choices.length === 0) {
     const hole = holesOf(outline).find(
@@ -48,11 +60,17 @@ export function* chooseMoment(store: HistoryStore, outline: Outline, query: Mome
     );
     if (hole !== undefined) throw store.missing(yield* nameBefore(store, hole));
     if (lines.length === 0) throw new EnvelopeError('USAGE', whyEmpty(address, outline, history));
+    const lost = lines.find((line) => firstMsOf(line) <= timeMs);
+    if (lost !== undefined)
+      throw new EnvelopeError(
+        'USAGE',
+        `${address} has only moments of that time whose writes a promotion may have lost: restore one with ${query.historyOption} ${lost.name}`,
+      );
     const why = `${address} reaches back to ${formatTime(Math.min(...lines.map(firstMsOf)))}, not to ${formatTime(timeMs)}`;
     throw new EnvelopeError('USAGE', why);
   }
   const open: Choice[] = [];
-  for (const choice of choices) if (!(yield* isContinued(store, choice.line, choices))) open.push(choice);
+  for (const choice of choices) if (!(yield* isContinued(store, choice, choices))) open.push(choice);
   // A line that had ended by then must not stand in for one whose moments of that time are pruned.
   const pruned = lines.filter((line) => firstMsOf(line) > timeMs && line.tips[0].oldest.sequence > 1);
   if (open.length + pruned.length > 1) {
@@ -104,10 +122,6 @@ export function whyEmpty(address: string, { bases, stretches }: Outline, history
   return `${address} has no base in ${FOLDERS.bases}: the first is still being uploaded, or is missing`;
 }
 
-function firstMsOf(line: Line): number {
-  return spansOf(partsOf(line))[0].fromMs;
-}
-
 function* newestOf(store: HistoryStore, line: Line, timeMs: number): Steps<Moment | null> {
   if (!Number.isFinite(timeMs)) return { log: line.end.lastMoment, stretch: line.end };
   let newest: Moment | null = null;
@@ -124,12 +138,15 @@ function* newestOf(store: HistoryStore, line: Line, timeMs: number): Steps<Momen
   return newest;
 }
 
-/** Whether another line was restored from this one's last state, and began only after this one had ended. */
+/** Whether another line was promoted from this one, or was restored from its last state and began only after its end. */
 function* isContinued(
   store: HistoryStore,
-  { end: { lastMoment } }: Line,
+  { line: own, switches }: Choice,
   choices: readonly Choice[],
 ): Steps<boolean> {
+  if (choices.some(({ line }) => switches.some(({ successor }) => successor === clusterOfLine(line))))
+    return true;
+  const { lastMoment } = own.end;
   const later = choices.filter(({ line }) => firstMsOf(line) > lastMoment.timeMs);
   const last = later.length === 0 ? null : yield* store.readIfWhole<LogObject>(logName(lastMoment));
   return (
@@ -142,13 +159,16 @@ function* isContinued(
 function* assertNoneLost(
   store: HistoryStore,
   outline: Outline,
-  { log, stretch }: Moment,
+  { log, stretch, switches }: Choice,
   query: MomentQuery,
 ): Steps<void> {
   const { timeMs, formatTime } = query;
+  const successors = query.history === null ? switches.map(({ successor }) => successor) : [];
   const isLater = (history: string, fromMs: number): boolean =>
-    history === log.history && fromMs > log.timeMs;
-  const next = outline.stretches.find(({ first }) => isLater(first.history, first.timeMs))?.first;
+    (history === log.history && fromMs > log.timeMs) || successors.includes(clusterOf(history));
+  const next = outline.stretches.find(
+    ({ first }) => first.history === log.history && first.timeMs > log.timeMs,
+  )?.first;
   const isLast = stretch.lastMoment?.sequence === log.sequence;
   // The missing object is older than the one that names it, so it may be the wanted moment.
   const hole = holesOf(outline).find(

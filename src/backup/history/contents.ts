@@ -91,8 +91,17 @@ export interface BurstsObject {
   readonly bursts: readonly Burst[];
 }
 
+/** See `known_nodes.ts`. */
+export interface NodesObject {
+  readonly history: string;
+  readonly ancestors: readonly string[];
+  /** Both are addresses. See `Cut`. */
+  readonly members: readonly string[];
+  readonly standbys: readonly string[];
+}
+
 export function encodeContent(
-  content: LogObject | BaseObject | DropsObject | BurstsObject | Record<string, never>,
+  content: LogObject | BaseObject | DropsObject | BurstsObject | NodesObject | Record<string, never>,
 ): Uint8Array {
   return encode({ version: VERSION, ...content });
 }

@@ -13,7 +13,7 @@ import { CLOCK_DIFFERENCE_MS_MAX } from '../cluster/cut_taker.ts';
 import type { LogObject, Position } from './contents.ts';
 import { type HistoryStore, hasCode } from './history_store.ts';
 import { type LogName, logName } from './names.ts';
-import { isSame, namesOf, type Outline, pathTo, type Stretch, type Tip } from './outline.ts';
+import { isSame, namesOf, type Outline, pathTo, type Stretch, spansOf, type Tip } from './outline.ts';
 
 const ORIGIN_DIGITS = 8;
 
@@ -58,6 +58,11 @@ export function partsOf({ tips }: Pick<Line, 'tips'>): Map<Stretch, number> {
     for (const { stretch, to } of pathTo(tip, tip.last.sequence))
       parts.set(stretch, Math.max(to, parts.get(stretch) ?? 0));
   return parts;
+}
+
+/** The time of its first restorable moment. */
+export function firstMsOf(line: Line): number {
+  return spansOf(partsOf(line))[0].fromMs;
 }
 
 /** The lines that a user may mean. An earlier writer does not name a line: its own line may have parted from it, and be deleted. */

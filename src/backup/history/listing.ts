@@ -1,4 +1,4 @@
-/** What a store can restore, for a person who must choose a time: its spans and gaps, its bases, the drops of buckets, and bursts of deletions. */
+/** What a store can restore, for a person who must choose a time: its spans and gaps, its bases, its switches, the drops of buckets, and bursts of deletions. */
 import type { Steps } from '../../io/steps.ts';
 import type { Burst, BurstsObject, Drop, DropsObject } from './contents.ts';
 import { holesOf, nameBefore, unbasedOf } from './damage.ts';
@@ -14,6 +14,7 @@ import {
   timeInName,
 } from './names.ts';
 import { type Moment, type Outline, type Span, spansOf } from './outline.ts';
+import { nearestOf, switchesFrom } from './switches.ts';
 
 const AHEAD = 16;
 const RECENT_MS = 24 * 60 * 60_000;
@@ -22,6 +23,13 @@ const RECENT_MS = 24 * 60 * 60_000;
 export type Listed = { readonly history: string; readonly timeMs: number } & (
   | { readonly type: 'span' | 'gap' | 'no-base'; readonly toMs: number }
   | { readonly type: 'base' }
+  /** That history has taken over the moment `timeMs`. With `hasLostMoments`, this one has later ones, whose writes it may lack. */
+  | {
+      readonly type: 'switch';
+      readonly successor: string;
+      readonly isPlanned: boolean;
+      readonly hasLostMoments: boolean;
+    }
   /** It happened after `timeMs`, by `toMs`. */
   | {
       readonly type: 'drop';
@@ -64,6 +72,11 @@ export function* listHistory(store: HistoryStore, outline: Outline, dropsMax: nu
       endMs = toMs;
     }
   }
+  for (const line of lines)
+    for (const { timeMs, successor, isPlanned } of nearestOf(outline, switchesFrom(outline, lines, line))) {
+      const hasLostMoments = !isPlanned && line.end.lastMoment.timeMs > timeMs;
+      items.push({ type: 'switch', history: line.name, timeMs, successor, isPlanned, hasLostMoments });
+    }
   for (const base of outline.bases)
     for (const history of namesAt(base)) items.push({ type: 'base', history, timeMs: base.timeMs });
   for (const { history, fromMs, toMs } of yield* unbasedOf(store, outline))

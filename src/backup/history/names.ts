@@ -51,12 +51,30 @@ export interface PieceName {
   readonly timeMs: number;
 }
 
+/** A cluster descends from another through promotions. Both names are as the clusters know them. */
+export interface Switch {
+  readonly successor: string;
+  readonly ancestor: string;
+  /** The ancestor's last moment that was taken over. */
+  readonly timeMs: number;
+  /** The ancestor had retired, so it has no later writes. */
+  readonly isPlanned: boolean;
+}
+
+export interface NodesName {
+  readonly timeMs: number;
+  /** Of the addresses that the backup was given. */
+  readonly fingerprint: string;
+}
+
 const TIME = String.raw`(\d{14})`;
 const STAMP = String.raw`${TIME}-([0-9a-f]+)-([0-9a-f]+)-(\d{1,15})`;
 const LOG = new RegExp(String.raw`^log/${STAMP}-([0-9a-f]+)(\.part)?$`);
 const BASE = new RegExp(String.raw`^bases/${STAMP}-(\d{1,15})$`);
 const END = new RegExp(String.raw`^bases/${STAMP}\.end$`);
 const DELETING = new RegExp(String.raw`^bases/${TIME}\.deleting$`);
+const SWITCH = new RegExp(String.raw`^bases/${TIME}-([0-9a-f]+)-([0-9a-f]+)\.(switch|failover)$`);
+const NODES = new RegExp(String.raw`^bases/${TIME}-([0-9a-f]+)\.nodes$`);
 const DROPS = new RegExp(`^drops/${STAMP}$`);
 const BURSTS = new RegExp(`^bursts/${STAMP}$`);
 const PIECE = new RegExp(`^pieces/([0-9a-f]+)-${TIME}$`);
@@ -116,6 +134,16 @@ export function deletingName(beforeMs: number): string {
   return `${FOLDERS.bases}${timeInName(beforeMs)}.deleting`;
 }
 
+/** See `switches.ts`. */
+export function switchName({ timeMs, successor, ancestor, isPlanned }: Switch): string {
+  return `${FOLDERS.bases}${timeInName(timeMs)}-${successor}-${ancestor}.${isPlanned ? 'switch' : 'failover'}`;
+}
+
+/** See `known_nodes.ts`. */
+export function nodesName({ timeMs, fingerprint }: NodesName): string {
+  return `${FOLDERS.bases}${timeInName(timeMs)}-${fingerprint}.nodes`;
+}
+
 /** Like the other parsers, it returns null for a name that no backup has written. */
 export function parseLogName(name: string): LogName | null {
   const parts = LOG.exec(name);
@@ -151,6 +179,22 @@ export function parseEndName(name: string): Stamp | null {
 export function parseDeletingName(name: string): number | null {
   const parts = DELETING.exec(name);
   return parts && Number(parts[1]);
+}
+
+export function parseSwitchName(name: string): Switch | null {
+  const parts = SWITCH.exec(name);
+  if (parts === null) return null;
+  return {
+    timeMs: Number(parts[1]),
+    successor: parts[2],
+    ancestor: parts[3],
+    isPlanned: parts[4] === 'switch',
+  };
+}
+
+export function parseNodesName(name: string): NodesName | null {
+  const parts = NODES.exec(name);
+  return parts && { timeMs: Number(parts[1]), fingerprint: parts[2] };
 }
 
 /** Reads what `stampText` has written. */

@@ -11,11 +11,15 @@ import {
   type BaseName,
   FOLDERS,
   type LogName,
+  type NodesName,
   parseBaseName,
   parseDeletingName,
   parseEndName,
   parseLogName,
+  parseNodesName,
+  parseSwitchName,
   type Stamp,
+  type Switch,
   timeInName,
 } from './names.ts';
 
@@ -68,6 +72,8 @@ export class Outline {
   /** See `endName` and `deletingName`. */
   readonly ends: readonly Stamp[];
   readonly deleting: readonly number[];
+  readonly switches: readonly Switch[];
+  readonly nodes: readonly NodesName[];
   logObjects = 0;
   newestMs = 0;
   readonly #basesAt = new Map<number, BaseName[]>();
@@ -79,6 +85,8 @@ export class Outline {
     this.bases = names.flatMap((name) => parseBaseName(name) ?? []);
     this.ends = names.flatMap((name) => parseEndName(name) ?? []);
     this.deleting = names.flatMap((name) => parseDeletingName(name) ?? []);
+    this.switches = names.flatMap((name) => parseSwitchName(name) ?? []);
+    this.nodes = names.flatMap((name) => parseNodesName(name) ?? []);
     for (const base of this.bases)
       this.#basesAt.set(base.timeMs, [...(this.#basesAt.get(base.timeMs) ?? []), base]);
   }

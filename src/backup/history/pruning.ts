@@ -1,6 +1,7 @@
 /**
  * Deletes what no kept moment needs. Kept are the moments from a time on, and in each line of writes the one before them. So
- * that time itself can be restored, and a line that has ended keeps its last moment until `deleteHistory` names it.
+ * that time itself can be restored, and a line that has ended keeps its last moment until `deleteHistory` names it, or until
+ * its successor has that time.
  *
  * Bases go first and pieces last, so an interruption never leaves a moment that looks restorable and is not.
  */
@@ -11,19 +12,22 @@ import type { Steps } from '../../io/steps.ts';
 import { describeLines, type Formats } from './choose_moment.ts';
 import { type BaseObject, encodeContent } from './contents.ts';
 import type { HistoryStore } from './history_store.ts';
-import { type Line, linesNamed, linesOf, partsOf } from './lines.ts';
+import { firstMsOf, type Line, linesNamed, linesOf, partsOf } from './lines.ts';
 import {
   type BaseName,
   baseName,
+  clusterOf,
   deletingName,
   endName,
   FOLDERS,
+  nodesName,
   parseBaseName,
   parseBurstsName,
   parseDropsName,
   parseLogName,
   parsePieceName,
   type Stamp,
+  switchName,
   timeInName,
 } from './names.ts';
 import {
@@ -36,6 +40,7 @@ import {
   type Stretch,
 } from './outline.ts';
 import { GRACE_MS, lackOf, newestBase } from './pieces.ts';
+import { clusterOfLine, switchesFrom } from './switches.ts';
 
 /** The bases are read once for this many old pieces. */
 const PIECES_AT_ONCE = size('history-pruned-pieces', 200_000, 20);
@@ -70,7 +75,17 @@ export function* prune(store: HistoryStore, keeping: Keeping): Steps<number> {
     )
       yield* store.put(endName(lastMoment), encodeContent({}));
   }
-  const needed = yield* neededOf(store, outline, lines, fromMs);
+  const isReplaced = (line: Line): boolean =>
+    line.end.lastMoment.timeMs < fromMs &&
+    switchesFrom(outline, lines, line).some(({ successor }) =>
+      lines.some((later) => clusterOfLine(later) === successor && firstMsOf(later) <= fromMs),
+    );
+  const needed = yield* neededOf(
+    store,
+    outline,
+    lines.filter((line) => !isReplaced(line)),
+    fromMs,
+  );
   const bases = outline.bases.filter((base) => base.timeMs < fromMs && !needed.bases.has(base));
   const isDeleted = (stamp: Stamp): boolean => {
     const stretch = outline.stretchOf(stamp);
@@ -216,7 +231,25 @@ function* remove(store: HistoryStore, outline: Outline, deletion: Deletion): Ste
     });
   }
   yield* store.remove([...notes, ...outline.ends.filter(isDeleted).map(endName)]);
+  yield* store.remove(outdatedNotes(outline, deletion));
   return count + (yield* removeUnusedPieces(store, piecesFromMs));
+}
+
+/** A switch is noted as long as its successor is there, since a follower of the ancestor may still come. */
+function outdatedNotes({ switches, nodes, stretches }: Outline, { beforeMs, isDeleted }: Deletion): string[] {
+  const isGone = (cluster: string): boolean => {
+    const own = stretches.filter(({ first }) => clusterOf(first.history) === cluster);
+    return own.length > 0 && own.every(({ first, last }) => isDeleted(first) && isDeleted(last));
+  };
+  const replaced = nodes.filter(({ fingerprint, timeMs }) =>
+    nodes.some(
+      (later) => later.fingerprint === fingerprint && timeMs < later.timeMs && later.timeMs < beforeMs,
+    ),
+  );
+  return [
+    ...switches.filter(({ successor }) => isGone(successor)).map(switchName),
+    ...replaced.map(nodesName),
+  ];
 }
 
 function* removeUnusedPieces(store: HistoryStore, fromMs: number): Steps<number> {

@@ -6,9 +6,10 @@ import { chooseMoment, type Formats } from '../history/choose_moment.ts';
 import type { Burst } from '../history/contents.ts';
 import { readConfirmedOutline } from '../history/damage.ts';
 import type { HistoryStore } from '../history/history_store.ts';
-import { linesOf } from '../history/lines.ts';
+import { firstMsOf, linesOf } from '../history/lines.ts';
 import { readBursts } from '../history/listing.ts';
 import { clusterOf, FOLDERS, logName, parseBurstsName, timeInName } from '../history/names.ts';
+import { descendsFrom } from '../history/switches.ts';
 import type { Bound } from './window.ts';
 
 export interface Times {
@@ -40,9 +41,22 @@ export function* findStart(
   const outline = yield* readConfirmedOutline(store);
   const lines = yield* linesOf(store, outline);
   const own = lines.filter(({ end }) => clusterOf(end.first.history) === target?.history);
-  const history = options.history ?? (own.length === 1 ? own[0].name : null);
-  const query = { historyOption: '--history', formatTime, formatBytes };
+  const isPromoted = outline.switches.some(({ successor }) => successor === target?.history);
+  const isOwn = own.length === 1 && (!isPromoted || firstMsOf(own[0]) <= atMs);
+  const history = options.history ?? (isOwn ? own[0].name : null);
+  const cluster = target !== null && isPromoted ? { cluster: target.history } : {};
+  const query = { historyOption: '--history', formatTime, formatBytes, ...cluster };
   const { log, line } = yield* chooseMoment(store, outline, { ...query, history, timeMs: atMs });
+  // No log leads from an ancestor to the successor's first base.
+  if (target !== null && descendsFrom(outline, target.history, clusterOf(log.history))) {
+    const later = own.map(
+      (one) => `. For later losses, run it again with --at ${formatTime(firstMsOf(one))}`,
+    );
+    throw new EnvelopeError(
+      'OTHER_HISTORY',
+      `${formatTime(atMs)} is before the promotion of the cluster at ${target.address}. With --any-cluster, the keys that were lost until then come back, also if they were deleted on purpose afterwards${later[0] ?? ''}`,
+    );
+  }
   if (target !== null && clusterOf(log.history) !== target.history)
     throw new EnvelopeError(
       'OTHER_HISTORY',

@@ -153,7 +153,12 @@ class UndoRun {
 
     const onWarning = (message: string): void => onEvent({ type: 'warning', message });
     const indexes = new LostIndexes(scope, onWarning);
-    const history = new HistorySource({ ...this.#options, history: start.line, startMs: start.momentMs });
+    const history = new HistorySource({
+      ...this.#options,
+      history: start.line,
+      startMs: start.momentMs,
+      ignoresSuccessor: true,
+    });
     const following = yield* this.#takeBase(history, start, indexes);
     const { follower, watcher, window } = following;
     const isCurrent = yield* this.#catchUp(following, history, start);
