@@ -1,7 +1,7 @@
 /** Is the cluster healthy, and if not, what is to be done? */
 import { useState } from 'preact/hooks';
 import { backupHealth } from '../src/display/backup_health.ts';
-import { formatBytes, formatMs } from '../src/display/figures.ts';
+import { formatBytes, formatCount, formatMs } from '../src/display/figures.ts';
 import { followerHealth } from '../src/display/follower_health.ts';
 import type { NodeView, Overview, ShardView } from '../src/server/admin/console/views.ts';
 import { useCall } from './api.ts';
@@ -32,7 +32,7 @@ export function Health() {
   );
 }
 
-function Verdict({ problems, work, nodes, leader, commonPeerRevision, upgrade }: Overview) {
+function Verdict({ problems, work, nodes, leader, standby, commonPeerRevision, upgrade }: Overview) {
   const backupAgeMs = backupHealth(nodes.map(({ fields }) => [fields.backupState, fields.backupAgeMs])).ageMs;
   const followers = followerHealth(
     nodes.map(
@@ -49,13 +49,19 @@ function Verdict({ problems, work, nodes, leader, commonPeerRevision, upgrade }:
           ? '✓ All is well'
           : `${problems.length} problem${problems.length > 1 ? 's' : ''}`}
       </h2>
-      <p>
-        {up.length} of {nodes.length} nodes answer{leader !== null && `, and node ${leader} leads`}. The
-        common peer revision is {commonPeerRevision}
-        {upgrade === 'complete' && ', and all run the same version'}.
-      </p>
+      {standby === null ? (
+        <p>
+          {up.length} of {nodes.length} nodes answer{leader !== null && `, and node ${leader} leads`}. The
+          common peer revision is {commonPeerRevision}
+          {upgrade === 'complete' && ', and all run the same version'}.
+        </p>
+      ) : (
+        <p>
+          This is a read-only standby of {standby.source}. {up.length} of {nodes.length} nodes answer.
+        </p>
+      )}
       {backupAgeMs !== null && <p>The newest restorable moment is {formatMs(backupAgeMs)} old.</p>}
-      {followers.map(({ text, hasProblem }) => !hasProblem && <p>{text}</p>)}
+      {standby === null && followers.map(({ text, hasProblem }) => !hasProblem && <p>{text}</p>)}
       <ul>
         {problems.map(({ severity, text, link }) => (
           <li class={severity}>
@@ -73,44 +79,59 @@ function Verdict({ problems, work, nodes, leader, commonPeerRevision, upgrade }:
 function NodeCard({ node, overview }: { node: NodeView; overview: Overview }) {
   const { id, address, state, membership, version, peerRevision, fields } = node;
   const number = (name: string): number => Number(fields[name]);
-  const isLeader = state === 'up' && id === overview.leader;
-  const role = membership === 'learner' ? 'learner' : String(fields.role);
+  const isLeader = state === 'up' && id === overview.leader && overview.successor === null;
+  const role = membership === 'learner' ? 'learner' : String(fields.standby_state ?? fields.role);
+  const { standby } = overview;
+  // Each node of a standby has its own console.
+  const isBrief = standby !== null && id !== overview.self;
+  const lag = ['lag', number('standby_lag_ms') < 0 ? 'unknown' : formatMs(number('standby_lag_ms'))];
   const committed = Math.max(...overview.nodes.map((other) => Number(other.fields.commit_index ?? 0)));
   const facts = [
     ['version', `${version}, peer revision ${peerRevision}`],
     ['up for', formatMs(1000 * number('uptime_seconds'))],
-    ['log', `term ${fields.term}, lag ${Math.max(0, committed - number('applied_index'))}`],
+    standby ? lag : ['log', `term ${fields.term}, lag ${Math.max(0, committed - number('applied_index'))}`],
+    ...(fields.standby_progress ? [['progress', fields.standby_progress]] : []),
+    ...(standby?.keys == null ? [] : [['keys', formatCount(standby.keys)]]),
     ...(fields.shards ? [['shards', `${fields.shards_hosted}, leads ${fields.shards_led}`]] : []),
     ['memory', formatBytes(number('memory_bytes'))],
     ['clients', fields.clients],
-    ['data', formatBytes(number('table_bytes') + number('log_bytes'))],
+    ['data', formatBytes(number('table_bytes') + number(standby ? 'unflushed_bytes' : 'log_bytes'))],
     [
       'disk',
       `${fields.disk}, a sync takes ${number('disk_wait_ms') < 1 ? 'under 1ms' : formatMs(number('disk_wait_ms'))}`,
     ],
     ['space', `${formatBytes(number('disk_free_bytes'))} free of ${formatBytes(number('disk_total_bytes'))}`],
   ];
-  const health = { down: 'bad', silent: 'warn', up: fields.ready === 'yes' ? '' : 'warn' }[state];
+  const isWell = (isBrief || fields.ready === 'yes') && (standby === null || role === 'following');
+  const health = { down: 'bad', silent: 'warn', up: isWell ? '' : 'warn' }[state];
   return (
     <section class={`panel node ${health}`} aria-label={`node ${id}`}>
       <div class="panel-head">
         <h2>node {id}</h2>
         <span class={`chip ${isLeader ? 'leader' : health}`}>
-          {isLeader ? '★ leader' : { up: role, down: 'unreachable', silent: 'no answer' }[state]}
+          {isLeader
+            ? '★ leader'
+            : {
+                up: overview.successor === null ? role : 'retired',
+                down: 'unreachable',
+                silent: 'no answer',
+              }[state]}
         </span>
         <code class="faint">{address}</code>
       </div>
       {state === 'up' ? (
         <>
           <dl>
-            {[...(fields.zone ? [['zone', fields.zone]] : []), ...facts].map(([name, value]) => (
-              <>
-                <dt>{name}</dt>
-                <dd>{value}</dd>
-              </>
-            ))}
+            {[...(fields.zone ? [['zone', fields.zone]] : []), ...(isBrief ? [lag] : facts)].map(
+              ([name, value]) => (
+                <>
+                  <dt>{name}</dt>
+                  <dd>{value}</dd>
+                </>
+              ),
+            )}
           </dl>
-          <Bar share={1 - number('disk_free_bytes') / number('disk_total_bytes')} />
+          {!isBrief && <Bar share={1 - number('disk_free_bytes') / number('disk_total_bytes')} />}
         </>
       ) : (
         <p class="empty">

@@ -101,7 +101,10 @@ function App() {
         </svg>
         <div class="name">
           <h1>EnvelopeDB console</h1>
-          <p>{identity.value && `${identity.value.user} at node ${identity.value.node}`}</p>
+          <p>
+            {identity.value &&
+              `${identity.value.user} at node ${identity.value.node}${identity.value.isStandby ? ' of a read-only standby' : ''}`}
+          </p>
         </div>
         <Tabs
           label="views"

@@ -4,6 +4,7 @@ import { type Address, parseAddress } from '../base/address.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import { isTransient, messageOf } from '../client/error_reason.ts';
 import type { AccessOptions } from '../client/seams.ts';
+import { infoFieldsOf, textOf } from '../display/replies.ts';
 import { given } from './given.ts';
 import { Progress } from './progress.ts';
 import { withClient } from './with_client.ts';
@@ -45,6 +46,9 @@ async function objectionTo(
   const words = ['MEMBER', 'CANSTOP', ...(id === null ? [] : [id])];
   const reply = await withClient(address, access, REPLY_MS, (client) => client.command(...words));
   if (reply.type !== 'error') return null;
+  // No node of a standby depends on another.
+  const info = await withClient(address, access, REPLY_MS, (client) => client.command('INFO', 'envelopedb'));
+  if (infoFieldsOf(textOf(info)).get('role') === 'standby') return null;
   const why = messageOf(reply.text);
   if (why.includes('must not be stopped')) return why;
   if (isTransient(reply.text)) return `no node may be stopped now: ${why}`;

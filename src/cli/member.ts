@@ -2,9 +2,12 @@
 
 import { parseAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
+import { type StandbyMember, standbyNodesIn } from '../base/standby_nodes.ts';
 import { Client } from '../client/client.ts';
 import { messageOf } from '../client/error_reason.ts';
 import type { AccessOptions } from '../client/seams.ts';
+import { formatMs } from '../display/figures.ts';
+import { troubleOfStandbyNode } from '../display/follower_health.ts';
 import { infoFieldsOf, textOf } from '../display/replies.ts';
 import { runFound } from './found.ts';
 import { given } from './given.ts';
@@ -68,6 +71,11 @@ export async function runMember(command: MemberCommand): Promise<string> {
         .split('\r\n')
         .filter((line) => line !== '');
       const info = await client.command('INFO');
+      const fields = infoFieldsOf(textOf(info));
+      const standbys = standbyNodesIn((name) => fields.get(name));
+      if (standbys.length > 0) return tableOfStandby(standbys, fields);
+      if (fields.has('retired_in_favour_of'))
+        process.stderr.write(`this cluster has retired in favour of ${fields.get('retired_in_favour_of')}\n`);
       warnOfUnreachable(textOf(info));
       if (showsVersions !== true) return joinLines(['NODE ADDRESS ROLE', ...rows]);
       return tableWithVersions(rows, infoFieldsOf(acceptedText(info)));
@@ -90,6 +98,19 @@ async function isVoter(client: Client, id: number): Promise<boolean> {
 
 function joinLines(lines: readonly string[]): string {
   return lines.map((line) => `${line}\n`).join('');
+}
+
+function tableOfStandby(members: readonly StandbyMember[], info: ReadonlyMap<string, string>): string {
+  process.stderr.write(`this is a read-only standby of ${info.get('standby_source')}\n`);
+  for (const one of members) {
+    const trouble = troubleOfStandbyNode(one);
+    if (trouble !== null) process.stderr.write(`node ${one.id} at ${one.address} ${trouble}\n`);
+  }
+  const rows = members.map(
+    ({ id, address, state, lagMs }) =>
+      `${id} ${address} standby ${state} ${lagMs === null ? '-' : formatMs(lagMs)}`,
+  );
+  return joinLines(['NODE ADDRESS ROLE STATE LAG', ...rows]);
 }
 
 /** The role stays last, because it may have two words. */

@@ -1,5 +1,6 @@
 /** Describes the standbys, change streams and undos that the nodes know of, and a standby node itself, for both consoles. */
 import { followersIn, type ShownFollower } from '../base/follower_report.ts';
+import type { StandbyMember } from '../base/standby_nodes.ts';
 import { formatMs } from './figures.ts';
 
 /** As in the alert rules. An idle history has a moment only every 30 s. */
@@ -48,7 +49,8 @@ function ofStandby(field: Field): FollowerHealth[] {
     .map((text) => (text === '-' ? null : text));
   if (source === null) return [];
   const lagMs = lag === '-1' ? null : Number(lag);
-  const state = `This standby of ${source} ${stateOf(lagMs, progress)}.`;
+  const subject = Number(field('nodes')) > 1 ? `Node ${field('node')} of this standby` : 'This standby';
+  const state = `${subject} of ${source} ${stateOf(lagMs, progress)}.`;
   const isFailing = trouble !== null && (lagMs ?? Number.POSITIVE_INFINITY) > FAILING_LAG_MS;
   const isStale = (lagMs ?? 0) > LAG_MS_MAX;
   const advice = isFailing
@@ -57,6 +59,19 @@ function ofStandby(field: Field): FollowerHealth[] {
       ? ' Look at its source.'
       : '';
   return [{ use: 'standby', text: state + advice, hasProblem: isFailing || isStale }];
+}
+
+/** What is wrong with a node of a standby, as the rest of a sentence. Null if nothing is. */
+export function troubleOfStandbyNode({
+  state,
+  lagMs,
+}: Pick<StandbyMember, 'state' | 'lagMs'>): string | null {
+  if (state === 'unreachable') return 'is unreachable';
+  if (state === 'member') return 'is no standby, but a member of a cluster';
+  if (state === 'locked-out') return 'is locked out by the primary';
+  if (state === 'stalled' && (lagMs ?? Number.POSITIVE_INFINITY) > FAILING_LAG_MS)
+    return 'gets nothing from its source';
+  return lagMs !== null && lagMs > LAG_MS_MAX ? `is ${formatMs(lagMs)} behind` : null;
 }
 
 function stateOf(lagMs: number | null, progress: string | null): string {

@@ -288,6 +288,21 @@ describe('a promotion without the primary', () => {
 });
 
 describe('a standby', () => {
+  it('shows all its nodes, and which of them is dead', () => {
+    const rig = primary(1, 1);
+    rig.client().ask('ACL SETUSER default >secret');
+    const standby = new StandbyRig(rig, 3);
+    standby.login = ['default', 'secret'];
+    standby.startAll().catchUp();
+    standby.crash(standby.machines[2]);
+    rig.run(6000);
+    expect(standby.machines[1].node?.status()).toMatchObject({
+      ...{ node: 2, nodes: 3, role: 'standby', leader: 'none', unreachable: '3' },
+      addresses: '1=standby1:9000 2=standby2:9000 3=standby3:9000',
+      standby_nodes: expect.stringMatching(/^1=following,\d+ 2=following,\d+ 3=unreachable,-1$/),
+    });
+  });
+
   it('serves its last moment on a full disk, and goes on by itself', () => {
     const rig = primary();
     const standby = new StandbyRig(rig, 'server').startAll().catchUp();

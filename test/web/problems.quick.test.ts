@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { problemsOf } from '../../src/server/admin/console/problems.ts';
-import type { NodeView } from '../../src/server/admin/console/views.ts';
+import type { NodeView, Overview } from '../../src/server/admin/console/views.ts';
 
 const WELL = {
   ready: 'yes',
@@ -25,15 +25,36 @@ function node(id: number, fields: NodeView['fields'] = {}, state: NodeView['stat
   };
 }
 
-const CLUSTER = { self: 1, leader: 1 as number | null, upgrade: 'complete', nodes: [node(1), node(2)] };
+const CLUSTER = {
+  self: 1,
+  leader: 1 as number | null,
+  standby: null as Overview['standby'],
+  successor: null as string | null,
+  upgrade: 'complete',
+  nodes: [node(1), node(2)],
+};
 const withFirst = (fields: NodeView['fields']) => ({ nodes: [node(1, fields), node(2)] });
+const ofStandby = (fields: NodeView['fields']) => ({
+  leader: null,
+  standby: { source: 'db9:9001', keys: null },
+  nodes: [node(1), { ...node(2), fields }],
+});
 
 it('a healthy cluster has no problem', () => {
   expect(problemsOf(CLUSTER)).toEqual([]);
+  expect(
+    problemsOf({ ...CLUSTER, ...ofStandby({ standby_state: 'following', standby_lag_ms: 90 }) }),
+  ).toEqual([]);
 });
 
 it.each<[string, Partial<typeof CLUSTER>]>([
   ['Node 1 knows no leader', { leader: null, ...withFirst({ ready: 'no leader' }) }],
+  [
+    'This cluster has retired in favour of db9:9001',
+    { successor: 'db9:9001', ...withFirst({ ready: 'retired' }) },
+  ],
+  ['Node 2 at db2:9001 is 2m behind', ofStandby({ standby_state: 'following', standby_lag_ms: 120_000 })],
+  ['Node 2 at db2:9001 gets nothing', ofStandby({ standby_state: 'stalled', standby_lag_ms: 20_000 })],
   ['An upgrade is not complete', { upgrade: 'incomplete' }],
   ['Node 2 at db2:9001 is unreachable', { nodes: [node(1, { unreachable: '2' }), node(2, {}, 'down')] }],
   ['Node 2 is connected but does not answer', { nodes: [node(1), node(2, {}, 'silent')] }],

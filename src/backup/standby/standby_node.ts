@@ -36,6 +36,7 @@ import type { Source } from '../follower/source.ts';
 import type { ReplayOptions } from '../restore/replay.ts';
 import { Waits } from '../waits.ts';
 import { Following } from './following.ts';
+import { NodeWatch } from './node_watch.ts';
 import { Preparation } from './preparation.ts';
 import { addressesIn } from './promotion_parts.ts';
 import { type Stage, StandbyFiles, type StandbySettings } from './standby_files.ts';
@@ -172,6 +173,7 @@ class StandbyNode {
   readonly #id: string;
   readonly #digest: string;
   readonly #waits: Waits;
+  readonly #nodes: NodeWatch;
   readonly #requests: Asked[] = [];
   #stage: Stage;
   #hasSource = false;
@@ -187,6 +189,7 @@ class StandbyNode {
     this.#digest = digestOfId(secretsOf(options.front), this.#id);
     this.#stage = stage;
     this.#waits = new Waits(options.front.clock);
+    this.#nodes = new NodeWatch(options.front, options.address, options.peers);
   }
 
   *run(): Steps<'committed' | 'stopped'> {
@@ -212,6 +215,7 @@ class StandbyNode {
     const report = (): void => {
       following.report();
       front.standby?.expireOverdue();
+      this.#nodes.poll();
       reporter = clock.after(REPORT_MS, report);
     };
     let reporter = clock.after(REPORT_MS, report);
@@ -259,6 +263,7 @@ class StandbyNode {
     yield (done) => front.disk.syncDirectory(directory, done);
     const standby = {
       status: () => this.#status(),
+      nodes: this.#nodes,
       answer: this.#answer,
       isFollowingAs: (digest: string) => this.#stage.name === 'following' && digest === this.#digest,
     };

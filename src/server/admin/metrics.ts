@@ -5,6 +5,7 @@ import type { PageCache } from '../../io/node/page_cache.ts';
 import type { NodeTls } from '../../io/node/tls.ts';
 import type { Clients } from '../clients/clients.ts';
 import { hostedGroups, SHARD_STATES, shardRows } from '../cluster/placement/shard_status.ts';
+import { shownIdOf, standbyMembersOf } from '../cluster/standby/members.ts';
 import type { CommandStatistics } from '../connection/command_statistics.ts';
 import { CURSORS } from '../features/cursors/index.ts';
 import { by, Families } from '../features/families.ts';
@@ -40,9 +41,9 @@ export class Metrics {
   async render(node: Node): Promise<string> {
     const out = new Families('envelopedb_');
     const totals = this.#totals;
-    totals.read(hostedGroups(node.internals.shards));
+    totals.read(hostedGroups(node.internals.shards), node.standby?.stores);
     out.gauge('build_info', 'Always 1', [
-      [{ version: this.#sources.version, node: node.replica.raft.id }, 1],
+      [{ version: this.#sources.version, node: shownIdOf(node.internals.shards) }, 1],
     ]);
     versions(out, node);
     clients(out, node.internals.clients);
@@ -120,8 +121,15 @@ export function consensus(
 ): void {
   const { raft } = replica;
   const { voters, learners, members } = raft.configuration;
-  out.gauge('has_leader', 'Whether this node knows a leader', Number(raft.leader !== null));
-  out.gauge('is_leader', 'Whether this node leads', Number(replica.isLeader));
+  const standbys = standbyMembersOf(internals.shards);
+  const self = shownIdOf(internals.shards);
+  out.gauge('has_leader', 'Whether this node knows a leader', standbys ? [] : Number(raft.leader !== null));
+  out.gauge('is_leader', 'Whether this node leads', Number(standbys === null && replica.isLeader));
+  out.gauge(
+    'is_standby',
+    'Whether this node is a standby, which serves only reads',
+    Number(standbys !== null),
+  );
   out.counter(
     'leader_changes_total',
     'Leader changes that this node has seen',
@@ -131,7 +139,7 @@ export function consensus(
   out.gauge(
     'members',
     'Members of the cluster',
-    by('role', { voter: voters.length, learner: learners.length }),
+    by('role', standbys ? { standby: standbys.length } : { voter: voters.length, learner: learners.length }),
   );
   out.gauge('commit_index', 'The last entry that is committed here', raft.commitIndex);
   out.gauge('applied_index', 'The last entry that is applied here', replica.appliedIndex);
@@ -164,9 +172,12 @@ export function consensus(
   out.gauge(
     'peer_up',
     'Whether the connection to another member is up',
-    members
-      .filter(({ id }) => id !== raft.id)
-      .map(({ id }) => [{ peer: id }, Number(internals.peers.isUp(id))]),
+    (standbys ?? members)
+      .filter(({ id }) => id !== self)
+      .map((one) => [
+        { peer: one.id },
+        Number('state' in one ? one.state !== 'unreachable' : internals.peers.isUp(one.id)),
+      ]),
   );
   out.counter(
     'snapshots_installed_total',
@@ -177,7 +188,7 @@ export function consensus(
 
 function followerLags({ groups }: GroupTotals): [{ peer: number }, number][] {
   const lags = new Map<number, number>();
-  for (const [{ replica, log }] of groups) {
+  for (const { replica, log } of groups) {
     for (const [peer, { matchIndex }] of replica.raft.followers)
       lags.set(peer, (lags.get(peer) ?? 0) + log.lastIndex - matchIndex);
   }
@@ -215,7 +226,7 @@ export function health(out: Families, node: Node, totals: GroupTotals, { events 
   out.gauge(
     'damaged_tables',
     'Tables that wait for repair',
-    totals.sum(({ store }) => store.quarantined.length),
+    totals.storeSum((_statistics, { quarantined }) => quarantined.length),
   );
   out.gauge(
     'damaged_entries',
@@ -259,16 +270,14 @@ export function health(out: Families, node: Node, totals: GroupTotals, { events 
 
 function tables(out: Families, totals: GroupTotals): void {
   const levels = new Set(
-    totals.groups.flatMap(([, statistics]) => statistics.levels.map(({ level }) => level)),
+    totals.stores.flatMap(([, statistics]) => statistics.levels.map(({ level }) => level)),
   );
   const byLevel = (field: 'tables' | 'bytes') =>
     [...levels].map(
       (level) =>
         [
           { level },
-          totals.sum(
-            (_group, statistics) => statistics.levels.find((one) => one.level === level)?.[field] ?? 0,
-          ),
+          totals.storeSum((statistics) => statistics.levels.find((one) => one.level === level)?.[field] ?? 0),
         ] as const,
     );
   out.gauge('level_tables', 'Tables in a level', byLevel('tables'));

@@ -10,16 +10,20 @@ import type { NodeId } from '../../raft/message.ts';
 import { exclusionOf, isRemovedByShrink, limitOf } from '../cluster/placement/size_limit.ts';
 import { call, type Task } from '../cluster/shards/shard_calls.ts';
 import type { Shards } from '../cluster/shards.ts';
+import { healthOf } from '../cluster/standby/members.ts';
 import type { Inquiry, InquiryAnswer, MemberAnswer } from '../peers/inquiry.ts';
 
 type Join = Inquiry & { readonly type: 'join' };
+
+export const IS_STANDBY = 'the dialled node is a standby, and has no peers';
 
 export function answerInquiry(
   shards: Shards,
   inquiry: Inquiry,
   reply: (answer: InquiryAnswer) => void,
 ): void {
-  if (inquiry.type === 'state') reply(stateOf(shards));
+  if (shards.standby !== null) reply({ type: 'wait', why: IS_STANDBY, standby: healthOf(shards.standby) });
+  else if (inquiry.type === 'state') reply(stateOf(shards));
   else if (inquiry.cluster !== shards.peers.cluster) reply(wait('it belongs to another cluster'));
   else if (inquiry.type === 'introduce') reply(introduce(shards, inquiry));
   else

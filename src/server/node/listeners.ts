@@ -10,7 +10,7 @@ import { ErrorCode } from '../../wire/envelopedb_pb.ts';
 import { PREAMBLE as DRIVER_PREAMBLE } from '../../wire/frame_reader.ts';
 import type { Clients } from '../clients/clients.ts';
 import type { ConnectionLimit } from '../clients/connection_limit.ts';
-import { answerInquiry } from '../discovery/admission.ts';
+import { answerInquiry, IS_STANDBY } from '../discovery/admission.ts';
 import { EarlierClusterWatch } from '../discovery/earlier_cluster.ts';
 import type { OwnPort } from '../features/feature.ts';
 import type { Refusals } from '../features/users/refusals.ts';
@@ -275,7 +275,8 @@ export class Listeners {
       // A standalone server that needs a login refuses all peers, even while its upgrade is held.
       // A node that proves to be one may still ask to join.
       denialOf: (secret, greeting) => {
-        if (shards.standby !== null) return 'the dialled node is a standby, and has no peers';
+        if (shards.standby !== null)
+          return greeting === 'inquiry' ? peerRefusal(connection, secret, security) : IS_STANDBY;
         const mayAsk = greeting === 'inquiry' && (secret === 'proved' || connection.tls?.isNode === true);
         return this.#needsLogin && shards.first.replica.isAlone && !mayAsk && !peers.trust.isGuarded
           ? 'the dialled node has no peers'

@@ -1,6 +1,7 @@
 /** The node's status, for INFO, /status and /readyz. */
 
 import { describeStored } from '../../base/address.ts';
+import { formatStandbyNodes } from '../../base/standby_nodes.ts';
 import { memberOf } from '../../raft/configuration.ts';
 import type { DiskStatus } from '../../replica/disk_status.ts';
 import { describeRefetch } from '../../replica/repair/log_damage.ts';
@@ -10,6 +11,7 @@ import type { DiskMonitor } from '../cluster/disk/disk_monitor.ts';
 import type { HostedGroup } from '../cluster/groups/hosted_group.ts';
 import { hostedGroups, shardInfo } from '../cluster/placement/shard_status.ts';
 import type { Shards } from '../cluster/shards.ts';
+import { shownIdOf, standbyMembersOf } from '../cluster/standby/members.ts';
 import { versionFields } from '../peers/member_versions.ts';
 import { describeProblem, type LoggedProblem } from '../peers/ongoing_problems.ts';
 
@@ -102,7 +104,7 @@ export function nodeStatus(
     log_bytes: log.storedBytes,
     durable_index: log.durableIndex,
     flushed_index: store.flushedIndex,
-    unflushed_bytes: sum(groups, (group) => group.store.unflushedBytes),
+    unflushed_bytes: sum(stores, ({ unflushedBytes }) => unflushedBytes),
     out_of_space: outOfSpace?.message ?? (disk.reserve.level === 'short' ? ONLY_RESERVE : 'no'),
     disk: disk.status.state,
     disk_wait_ms: Math.round(disk.waitMs),
@@ -139,5 +141,24 @@ export function nodeStatus(
     held_peer_revision: peers.upgrade.hold,
     ...versionFields(peers.memberVersions(), peers.upgradeStage),
     ...shardInfo(shards),
+    ...standbyStatus(shards),
+  };
+}
+
+/** Replaces what describes the group of a standby's sessions. */
+function standbyStatus(shards: Shards): Status {
+  const members = standbyMembersOf(shards);
+  if (members === null) return {};
+  const unreachable = members.flatMap(({ id, state }) => (state === 'unreachable' ? id : []));
+  return {
+    node: shownIdOf(shards),
+    nodes: members.length,
+    voters: '',
+    role: 'standby',
+    leader: 'none',
+    leader_address: 'none',
+    unreachable: unreachable.join(' ') || 'none',
+    addresses: members.map(({ id, address }) => `${id}=${describeStored(address)}`).join(' '),
+    standby_nodes: formatStandbyNodes(members),
   };
 }

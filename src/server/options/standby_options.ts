@@ -1,10 +1,13 @@
 /** What a standby node needs of the loop that follows its primary. */
 
 import type { Outcome } from '../../base/errors.ts';
+import type { StandbyNodes } from '../../base/standby_nodes.ts';
 import type { PromotionRequest } from '../../wire/backup/promotion.ts';
 
 export interface StandbyOptions {
   status(): StandbyStatus;
+  /** Without it, the standby has only this node. */
+  readonly nodes?: StandbyNodes;
   /** Whether it follows, and has the id of that digest. See `wire/backup/succession.ts`. */
   isFollowingAs?(digest: string): boolean;
   /** Takes a request of `envelopedb promote`. Without it, the standby cannot be promoted. */

@@ -2,6 +2,7 @@
  * The questions of discovery, and their answers. A node without an id cannot send a hello, so it sends an **inquiry** in its
  * place, after the same authentication. A connection carries one inquiry and one answer.
  */
+import { STANDBY_STATES, type StandbyHealth } from '../../base/standby_nodes.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { CHARTER, type Charter } from '../options/charter.ts';
@@ -58,11 +59,18 @@ export type InquiryAnswer =
   | { readonly type: 'removed'; readonly isByShrink: boolean }
   /** The sender's key is recorded, and these are the members'. */
   | { readonly type: 'keys'; readonly keys: MemberKeys; readonly isGuarded: boolean }
-  /** Also stands for an answer that did not come. */
-  | { readonly type: 'wait'; readonly why: string };
+  /** Also stands for an answer that did not come. A standby answers every inquiry so, and adds its health. */
+  | { readonly type: 'wait'; readonly why: string; readonly standby?: StandbyHealth | undefined };
 
 const { text, number, flag } = field;
 const texts = field.list(text);
+const HEALTH: field.Codec<StandbyHealth> = {
+  encode: ({ state, lagMs }) => [state, lagMs],
+  decode(raw) {
+    const [state, lagMs] = field.decodeList(raw);
+    return { state: field.oneOf(...STANDBY_STATES).decode(state), lagMs: field.numberOrNull.decode(lagMs) };
+  },
+};
 
 export const INQUIRY = field.union<Inquiry>(
   {
@@ -87,7 +95,7 @@ export const INQUIRY_ANSWER = field.union<InquiryAnswer>(
     occupied: { node: number, isDraining: flag },
     removed: { isByShrink: flag },
     keys: { keys: MEMBER_KEYS, isGuarded: flag },
-    wait: { why: text },
+    wait: { why: text, standby: field.optional(HEALTH) },
   },
   'answer to an inquiry',
 );

@@ -1,8 +1,10 @@
 /** Where a user may go in the console. The page asks first, so it tries nothing that would end in an error and in the ACL LOG. */
+
 import { utf8 } from '../../../codec/bytes.ts';
 import { itemsOf, textOf } from '../../../display/replies.ts';
 import { splitGlob } from '../../../kv/reads/glob.ts';
 import { DEFAULT_BUCKET } from '../../../kv/requests/request.ts';
+import { shownIdOf } from '../../cluster/standby/members.ts';
 import type { Node } from '../../node/node.ts';
 import { type Caller, mayRun } from '../caller.ts';
 import { commandToEnter, type LocalClient, withLocalClient } from './local_client.ts';
@@ -24,11 +26,12 @@ const COMMANDS: Record<Subject, string> = {
 };
 
 export function identityOf({ node, caller }: Visit): Omit<Identity, 'showsData'> {
-  const { options, commands } = node.internals;
+  const { shards, commands } = node.internals;
   const subjects = Object.keys(COMMANDS) as Subject[];
   return {
     user: caller.rights.user.name,
-    node: options.id,
+    node: shownIdOf(shards),
+    isStandby: shards.standby !== null,
     seesAllKeys: caller.rights.seesAll,
     maySee: subjects.filter((subject) => mayRun(caller, COMMANDS[subject], commands)),
   };

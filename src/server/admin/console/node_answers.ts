@@ -5,6 +5,7 @@ import type { ClientReply } from '../../../client/reply_reader.ts';
 import { slotOf } from '../../../codec/slots.ts';
 import type { Ask } from '../../../display/replies.ts';
 import { bytesOf, itemsOf, numberOf, textOf } from '../../../display/replies.ts';
+import { shownIdOf } from '../../cluster/standby/members.ts';
 import { INFO } from '../../features/info/index.ts';
 import { TRAFFIC } from '../../features/traffic/index.ts';
 import type { Node } from '../../node/node.ts';
@@ -109,7 +110,7 @@ export async function answer(
   const caller = { login, certified, remote: REMOTE };
   const read = LISTS[topic as keyof Lists];
   return await withLocalClient<Answers[Topic]>({ node: node.internals, caller }, ({ ask }) =>
-    read(ask, shards.options.id),
+    read(ask, shownIdOf(shards)),
   );
 }
 

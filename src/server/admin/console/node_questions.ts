@@ -7,6 +7,7 @@
 
 import { toError } from '../../../base/errors.ts';
 import { decodeText } from '../../../kv/requests/field_codecs.ts';
+import { shownIdOf } from '../../cluster/standby/members.ts';
 import type { Node } from '../../node/node.ts';
 import type { Bus, Query } from '../../peers/bus.ts';
 import { messageTypes } from '../../peers/node_messages.ts';
@@ -45,14 +46,15 @@ export class NodeQuestions {
     });
   }
 
-  /** One answer for each member. Never rejects. @param caller Ignored by the topics that run no command. */
+  /** One answer for each member. On a standby only this node answers. Never rejects. @param caller Ignored by the topics that run no command. */
   askAll<Asked extends Topic>(
     topic: Asked,
     caller: Credentials = ANONYMOUS,
   ): Promise<NodeAnswer<Answers[Asked]>[]> {
     const credentials = JSON.stringify({ login: caller.login, certified: caller.certified });
-    const { id: self, configuration } = this.#node.replica.raft;
-    const ids = [...new Set([self, ...configuration.members.map(({ id }) => id)])].sort((a, b) => a - b);
+    const self = shownIdOf(this.#node.internals.shards);
+    const members = this.#node.standby === null ? this.#node.replica.raft.configuration.members : [];
+    const ids = [...new Set([self, ...members.map(({ id }) => id)])].sort((a, b) => a - b);
     return Promise.all(
       ids.map(async (id): Promise<NodeAnswer<Answers[Asked]>> => {
         if (id !== self && !this.#bus.isUp(id)) return { id, state: 'down', why: 'it is unreachable' };

@@ -1,7 +1,8 @@
 /** Says what is wrong with a cluster: one sentence for each problem, with what to do and its place in the manual. */
+import type { StandbyMember } from '../../../base/standby_nodes.ts';
 import { backupHealth } from '../../../display/backup_health.ts';
 import { formatBytes, formatMs } from '../../../display/figures.ts';
-import { followerHealth } from '../../../display/follower_health.ts';
+import { followerHealth, troubleOfStandbyNode } from '../../../display/follower_health.ts';
 import type { NodeView, Overview, Problem } from './views.ts';
 
 /** A node calls its disk slow only if the others are faster. The console also warns if all are slow, or there is only one. */
@@ -27,7 +28,7 @@ const BACKUP_TEXTS = {
     'The continuous backup has not reported since the nodes started. Start it, or run BACKUP FORGET if it is gone for good.',
 } as const;
 
-type Cluster = Pick<Overview, 'self' | 'leader' | 'upgrade' | 'nodes'>;
+type Cluster = Pick<Overview, 'self' | 'leader' | 'standby' | 'successor' | 'upgrade' | 'nodes'>;
 
 const bad = (text: string, link: string): Problem => ({ severity: 'bad', text, link });
 const warn = (text: string, link: string): Problem => ({ severity: 'warn', text, link });
@@ -41,8 +42,16 @@ export function problemsOf(cluster: Cluster): Problem[] {
   return all.sort((a, b) => Number(b.severity === 'bad') - Number(a.severity === 'bad'));
 }
 
-function* clusterProblems({ self, leader, upgrade, nodes }: Cluster): Generator<Problem> {
-  if (leader === null)
+function* clusterProblems({ self, leader, standby, successor, upgrade, nodes }: Cluster): Generator<Problem> {
+  if (successor !== null) {
+    yield bad(
+      `This cluster has retired in favour of ${successor}, and serves no data. Stop it, or make it a standby.`,
+      'standby.md#the-old-primary',
+    );
+    // Its backup and its followers have left it.
+    return;
+  }
+  if (leader === null && standby === null)
     yield bad(
       `Node ${self} knows no leader. Start the missing voters, or check the network between them.`,
       'operations.md#when-a-majority-is-lost',
@@ -79,10 +88,17 @@ function* nodeProblems({ id, address, state, fields }: NodeView, cluster: Cluste
   const node = `Node ${id}`;
   if (state === 'down')
     yield bad(`${node} at ${address} is unreachable. Start it, or check the network.`, EVENTS);
-  if (state === 'silent')
+  if (state === 'silent' && cluster.standby === null)
     yield warn(`${node} is connected but does not answer. It is stalled or overloaded.`, SLOW);
   if (state !== 'up') return;
   const number = (name: string): number => Number(fields[name]);
+  if (cluster.standby !== null && id !== cluster.self) {
+    const lagMs = number('standby_lag_ms') < 0 ? null : number('standby_lag_ms');
+    const trouble = troubleOfStandbyNode({ state: fields.standby_state as StandbyMember['state'], lagMs });
+    if (trouble !== null)
+      yield bad(`${node} at ${address} ${trouble}. Look at its console or its log.`, FOLLOWER);
+    return;
+  }
   const wait = formatMs(number('disk_wait_ms'));
   if (fields.disk === 'hung')
     yield bad(`${node} has a disk that hangs: a sync has waited for ${wait}. Look at the device.`, SICK_DISK);
@@ -114,6 +130,7 @@ function* nodeProblems({ id, address, state, fields }: NodeView, cluster: Cluste
     .filter(
       (why) => why !== 'yes' && !why.startsWith('disk') && (why !== 'no leader' || cluster.leader !== null),
     )
+    .filter((why) => why !== 'retired' || cluster.successor === null)
     // The sick disk is named above, and is the cause.
     .filter((why) => why !== 'catching up' || (fields.disk !== 'slow' && fields.disk !== 'hung'));
   if (reasons.length > 0)

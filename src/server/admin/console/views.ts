@@ -12,13 +12,13 @@ export interface Problem {
 export interface NodeView {
   readonly id: number;
   readonly address: string;
-  readonly membership: 'voter' | 'learner';
+  readonly membership: 'voter' | 'learner' | 'standby';
   /** `silent`: it is connected but does not answer the console. */
   readonly state: 'up' | 'silent' | 'down';
   /** As last heard, or null. */
   readonly version: string | null;
   readonly peerRevision: number | null;
-  /** Those of /status, and a few more. Empty unless the node is `up`. */
+  /** Those of /status, and a few more. Empty unless the node is `up`. Another node of a standby has only `standby_state` and `standby_lag_ms`. */
   readonly fields: Readonly<Record<string, string | number | undefined>>;
 }
 
@@ -36,6 +36,10 @@ export interface Overview {
   /** The node that serves the page. */
   readonly self: number;
   readonly leader: number | null;
+  /** Null unless the nodes are a standby. `keys` is null until they are counted, and if the user may not see all. */
+  readonly standby: { readonly source: string; readonly keys: number | null } | null;
+  /** The addresses of the cluster that has taken over from this one, or null. */
+  readonly successor: string | null;
   readonly commonPeerRevision: number;
   /** The field of INFO: `complete`, `incomplete` or `unknown`. */
   readonly upgrade: string;
@@ -53,6 +57,7 @@ export type Subject = 'status' | 'keys' | 'indexes' | keyof NodeLists;
 export interface Identity {
   readonly user: string;
   readonly node: number;
+  readonly isStandby: boolean;
   readonly maySee: readonly Subject[];
   /** If not, an empty list does not mean that there is nothing. */
   readonly seesAllKeys: boolean;

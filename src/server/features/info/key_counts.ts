@@ -28,6 +28,9 @@ const ALL_MS = 2000;
 const PAUSE_MS_MIN = 500;
 const PAUSE_FACTOR = 100;
 
+type Asker = Pick<ClientState, 'share'>;
+const EVERYONE: Asker = { share: null };
+
 export type Counts = Map<string, { readonly keys: number; readonly expiring: number }>;
 /** How an INFO asks for the keys: by the section's name, as one of all sections, or by default. */
 export type Asking = 'by-name' | 'all' | 'plain' | 'not';
@@ -46,6 +49,8 @@ export class KeyCounts {
   /** How many censuses go on although nobody waits for them. */
   #unattended = 0;
   #dueAtMs = Number.NEGATIVE_INFINITY;
+  /** Of the last census in the background. */
+  #counted: Counts | null = null;
 
   constructor(parts: Pick<Services, 'shards' | 'clock'>) {
     this.#parts = parts;
@@ -78,6 +83,16 @@ export class KeyCounts {
     return rows && sumOf(rows);
   }
 
+  /** The keys of a standby's copy. Many are counted in the background, so the figure may be old, and is null at first. */
+  ofStandby(): number | null {
+    const { standby } = this.#parts.shards;
+    if (!standby?.moment) return null;
+    const rows = quickCensus(standby.machines);
+    if (rows === null) this.#countInBackground(EVERYONE);
+    else this.#counted = sumOf(rows);
+    return this.#counted?.values().reduce((sum, { keys }) => sum + keys, 0) ?? null;
+  }
+
   #mayCountAside(): boolean {
     const { shards } = this.#parts;
     const hasLeaders = shards.map.isSplit
@@ -104,19 +119,20 @@ export class KeyCounts {
     });
   }
 
-  #countInBackground(client: ClientState): void {
+  #countInBackground(client: Asker): void {
     const { clock } = this.#parts;
     const startedAtMs = clock.monotonicMs();
     if (startedAtMs < this.#dueAtMs || !this.#mayCountAside()) return;
     this.#unattended++;
-    this.#census(client, () => {
+    this.#census(client, (result) => {
+      if (result.type !== 'error' && client.share === null) this.#counted = sumOf(itemsOf(result));
       const nowMs = clock.monotonicMs();
       this.#unattended--;
       this.#dueAtMs = nowMs + Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * (nowMs - startedAtMs));
     });
   }
 
-  #census(client: ClientState, done: (result: Result) => void): void {
+  #census(client: Asker, done: (result: Result) => void): void {
     const { shards, clock } = this.#parts;
     const led = this.#ledGroups(client);
     const next = ([group, ...rest]: readonly HostedGroup[], sum: Result): void => {
@@ -147,7 +163,7 @@ export class KeyCounts {
   }
 
   /** Cluster clients add up the masters' counts, so a master counts only what it leads. Null if the client gets the whole cluster's count. */
-  #ledGroups({ share }: ClientState): HostedGroup[] | null {
+  #ledGroups({ share }: Asker): HostedGroup[] | null {
     const { map } = this.#parts.shards;
     if (share === null || !map.isSplit) return null;
     return map.all.flatMap(({ hosted }) => (hosted?.replica.isLeader ? hosted : []));

@@ -162,16 +162,18 @@ export class App implements Ui, DisplayEvents {
   }
 
   #header(width: number): Line {
-    const { nodes, leader } = this.#cluster;
+    const { nodes, leader, standing } = this.#cluster;
     const up = nodes.filter((node) => node.failure === '').length;
     // MEMBER LIST needs a leader, but each node knows how many members there are.
     const total = nodes[0].membership === '-' ? nodes[0].number('nodes') || 1 : nodes.length;
     const tabs = this.#tabs();
     const room = tabs.reduce((rest, { text }) => rest - text.length, width);
     const noLeader = this.#cluster.hasShards ? 'no leader' : 'no leader seen';
-    const whole = `${up}/${total} up, ${leader === undefined ? noLeader : `leader ${leader.id}`}`;
+    const led = leader === undefined ? noLeader : `leader ${leader.id}`;
+    const whole = `${up}/${total} up, ${standing === 'standby' ? 'read-only' : (standing ?? led)}`;
+    const serves = standing === null ? leader !== undefined : standing === 'standby';
     const summary = whole.length < room ? whole : whole.replace(' up,', '');
-    return [...tabs, span(summary.padStart(room), up === total && leader !== undefined ? 'good' : 'bad')];
+    return [...tabs, span(summary.padStart(room), up === total && serves ? 'good' : 'bad')];
   }
 
   #helpLine(width: number): string {

@@ -1,7 +1,7 @@
 /** Finds the members from one address, polls each independently, and routes commands to a healthy one. */
 import { type Address, parseAddress } from '../../../base/address.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
-import { peakOf } from '../../../display/figures.ts';
+import { formatCount, formatMs, peakOf } from '../../../display/figures.ts';
 import type { Ask } from '../../../display/replies.ts';
 import { textOf } from '../../../display/replies.ts';
 import { NodeMonitor } from './node_monitor.ts';
@@ -46,9 +46,18 @@ export class ClusterMonitor {
     return this.hasShards ? '1-8' : '1-7';
   }
 
-  lagOf(node: NodeMonitor): number {
+  /** Null for an ordinary cluster. */
+  get standing(): 'standby' | 'retired' | null {
+    if (this.nodes.some((node) => node.field('retired_in_favour_of') !== '-')) return 'retired';
+    return this.#current.isStandby ? 'standby' : null;
+  }
+
+  /** In entries, or on a standby as a time. */
+  lagOf(node: NodeMonitor): string {
+    if (node.isStandby)
+      return node.number('standby_lag_ms') >= 0 ? formatMs(node.number('standby_lag_ms')) : '-';
     const committed = peakOf(this.nodes.map((other) => other.number('commit_index')));
-    return Math.max(0, committed - node.number('applied_index'));
+    return formatCount(Math.max(0, committed - node.number('applied_index')));
   }
 
   readonly ask: Ask = (...parts) => this.#route().dataQueue.ask(parts);
@@ -91,13 +100,20 @@ export class ClusterMonitor {
 
   async #readMembers(): Promise<void> {
     const { id: knownId, cluster } = this.#current;
+    const listed = (role: string): string =>
+      this.#current.field('addresses').replace(/(\d+)=(\S+) ?/g, `$1 $2 ${role}\n`);
+    if (this.#current.isStandby) {
+      if (this.#current.failure === '') this.#adopt(listed('standby'), cluster);
+      this.#listedViews = '';
+      return;
+    }
     // MEMBER LIST costs a round trip to a quorum, so it is sent only when INFO shows that the members changed.
     const views = this.nodes.map((node) => `${node.field('voters')}/${node.field('learners')}`).join();
     if (knownId === '' || (views === this.#listedViews && !this.#isListWanted)) return;
     this.#isListWanted = false;
     // MEMBER LIST needs a leader. Until there is one, take the members from the first node's INFO.
     if (this.#listedViews === '' && this.#current.field('leader') === 'none')
-      this.#adopt(this.#current.field('addresses').replace(/(\d+)=(\S+) ?/g, '$1 $2 -\n'), cluster);
+      this.#adopt(listed('-'), cluster);
     if (this.#adopt(textOf(await this.ask('MEMBER', 'LIST')), cluster)) this.#listedViews = views;
   }
 

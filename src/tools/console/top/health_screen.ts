@@ -26,8 +26,8 @@ const COLUMNS: readonly Column[] = [
   ['ID', 0, (node) => node.id || '-'],
   ['ADDRESS', 0, (node) => node.address],
   ['ROLE', 0, (node) => node.field('role')],
-  ['TERM', 100, (node) => node.field('term')],
-  ['LAG', 0, (node, cluster) => formatCount(cluster.lagOf(node))],
+  ['TERM', 100, (node) => (node.isStandby ? '-' : node.field('term'))],
+  ['LAG', 0, (node, cluster) => cluster.lagOf(node)],
   ['REQ/S', 0, (node) => formatCount(node.traffic.perSecond)],
   ['P99', 80, (node) => formatMs(node.traffic.p99Ms)],
   ['CPU', 72, (node) => formatPercent(node.busyCores)],
@@ -67,7 +67,7 @@ export class HealthScreen implements Screen {
     ['charts', 'Requests of all nodes, and the latency of the slowest'],
     ['backup', 'Age of the newest moment that a continuous backup can restore'],
     ['standby', 'How far a standby is behind; likewise changes and undo'],
-    ['LAG', 'Committed log entries that the node has not applied'],
+    ['LAG', 'Committed log entries that the node has not applied; on a standby, a time'],
     ['P99', 'Upper bound of the latency of 99% of requests'],
     ['CPU', 'Processor time since the last poll; 100% is one core'],
     ['MEMORY', 'Resident memory of the process'],
@@ -171,6 +171,9 @@ function faultsOf(node: NodeMonitor): string[] {
   const faults: string[] = [];
   if (!node.isReady)
     faults.push(node.failure || (differs('ready', 'yes') ? node.field('ready') : 'no leader'));
+  if (differs('retired_in_favour_of', '-'))
+    faults.push(`it serves no data: ${node.field('retired_in_favour_of')} has taken over`);
+  if (differs('standby_trouble', '-')) faults.push(`stalled: ${node.field('standby_trouble')}`);
   if (differs('mending', 'idle'))
     faults.push(`repairing: ${node.field('mending')}, ${formatBytes(node.number('mending_bytes'))} fetched`);
   for (const [name, healthy] of Object.entries(HEALTHY)) {
@@ -184,8 +187,10 @@ function detailsOf(node: NodeMonitor, width: number): Line[] {
   const bytes = (name: string): string => formatBytes(node.number(name));
   const facts = [
     `process  version ${versionOf(node)}, up ${uptimeOf(node)}, memory ${bytes('used_memory_rss')}, processor ${formatPercent(node.busyCores)}`,
-    `disk     tables ${bytes('table_bytes')}, log ${bytes('log_bytes')}, ${bytes('disk_free_bytes')} free of ${bytes('disk_total_bytes')}`,
-    `log      term ${node.field('term')}, committed ${node.field('commit_index')}, applied ${node.field('applied_index')}, flushed ${node.field('flushed_index')}`,
+    `disk     tables ${bytes('table_bytes')}, ${node.isStandby ? '' : `log ${bytes('log_bytes')}, `}${bytes('disk_free_bytes')} free of ${bytes('disk_total_bytes')}`,
+    node.isStandby
+      ? `copy     ${formatBytes(node.number('table_bytes') + node.number('unflushed_bytes'))}, ${formatCount(node.keys)} keys in the numbered databases`
+      : `log      term ${node.field('term')}, committed ${node.field('commit_index')}, applied ${node.field('applied_index')}, flushed ${node.field('flushed_index')}`,
     `clients  ${node.field('connections')} connections, memory ${bytes('client_memory_bytes')} of ${bytes('client_memory_bytes_max')}`,
     `repair   ${node.field('mending')}, ${node.field('mended_tables')} tables repaired, ${node.field('rebuilt')} rebuilds`,
   ];

@@ -1,7 +1,6 @@
 /** The members, and changes of membership and leadership. */
 import { formatAddress, parseAddress } from '../../../base/address.ts';
 import { EnvelopeError } from '../../../base/errors.ts';
-import { formatCount } from '../../../display/figures.ts';
 import { numberOf } from '../../../display/replies.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
 import { stateOf } from './health_screen.ts';
@@ -24,7 +23,7 @@ export class MembersScreen implements Screen {
     ['d', 'Remove the selected node from the cluster'],
     ['p', 'Promote the selected learner to a voter'],
     ['t', 'Transfer leadership to the selected voter'],
-    ['LAG', 'Committed log entries that the node has not applied'],
+    ['LAG', 'Committed log entries that the node has not applied; on a standby, a time'],
   ];
   readonly #cluster: ClusterMonitor;
   readonly #ui: Ui;
@@ -60,7 +59,7 @@ export class MembersScreen implements Screen {
       node.address,
       node.membership,
       node.field('role'),
-      formatCount(cluster.lagOf(node)),
+      cluster.lagOf(node),
       stateOf(node),
     ]);
     return [...this.#selection.table(TITLES, rows, { width, height: height - errors.length }), ...errors];

@@ -43,10 +43,14 @@ export class NodeMonitor {
     return this.poll.error || (this.#info.size === 0 ? 'connecting' : '');
   }
 
+  /** As of its last answer. */
+  get isStandby(): boolean {
+    return this.#info.get('role') === 'standby';
+  }
+
   get isReady(): boolean {
-    return (
-      this.failure === '' && this.field('leader') !== 'none' && ['yes', '-'].includes(this.field('ready'))
-    );
+    const needsLeader = this.field('leader') === 'none' && !this.isStandby;
+    return this.failure === '' && !needsLeader && ['yes', '-'].includes(this.field('ready'));
   }
 
   get traffic(): Traffic {
@@ -67,15 +71,29 @@ export class NodeMonitor {
     return Number(this.field(name));
   }
 
+  /** In all numbered databases, if the node has counted them. */
+  get keys(): number {
+    const counts = this.#info
+      .entries()
+      .filter(([name]) => /^db\d+$/.test(name))
+      .toArray();
+    return counts.length === 0
+      ? Number.NaN
+      : counts.reduce((sum, [, text]) => sum + Number(/keys=(\d+)/.exec(text)?.[1]), 0);
+  }
+
   close(): void {
     this.statusQueue.close();
     this.dataQueue.close();
   }
 
   async #read(): Promise<void> {
-    const text = textOf(await this.statusQueue.ask(['INFO', ...SECTIONS]));
+    const text = textOf(
+      await this.statusQueue.ask(['INFO', ...SECTIONS, ...(this.isStandby ? ['default'] : [])]),
+    );
     const info = infoFieldsOf(text);
-    const cluster = info.get('cluster') ?? '';
+    // The nodes of a standby get their cluster's id at their promotion.
+    const cluster = info.get('role') === 'standby' ? '' : (info.get('cluster') ?? '');
     this.id ||= info.get('node') ?? '';
     this.cluster ||= cluster;
     // Through a tunnel, a member's address may lead to an unrelated node.
