@@ -57,7 +57,8 @@ export class PathSync {
     if (first === undefined) return;
     this.#syncAbove(first.directory, (error) => {
       const reported = this.#failure ?? error;
-      const isTransient = error !== null && lacksDescriptors(error);
+      // Neither has reached the device. A closed store's directory may be removed while its sync waits here.
+      const isTransient = error !== null && (lacksDescriptors(error) || error.errno === 'ENOENT');
       if (!isTransient) this.#failure ??= toPermanentError(error);
       // Stay first in the queue during the callback, so that syncs requested by it wait their turn.
       first.done(reported);

@@ -87,6 +87,16 @@ describe('the sync of a path', () => {
     expect(device.reported).toEqual(['/a/b EMFILE', '/a/b durable']);
   });
 
+  it('fails for no other path when a directory is removed during its sync', () => {
+    const device = new Device();
+    device.ask('/a/b');
+    device.ask('/c');
+    for (const { done } of device.pending.splice(0)) done(null);
+    device.pending.shift()?.done(new DiskError('syncDirectory', '/a', 'ENOENT', 'no such file or directory'));
+    device.answerAll();
+    expect(device.reported).toEqual(['/a/b ENOENT', '/c durable']);
+  });
+
   it("fails permanently when an ancestor's sync runs out of space", () => {
     const device = new Device();
     device.ask('/a/b');
