@@ -38,6 +38,8 @@ export class StandbyRig {
   /** The host that the standby follows. */
   source: string;
   setAside = '';
+  /** How far its wall clocks are ahead of the primary's, from their next start on. */
+  aheadMs = 0;
   /** Set it before the start. It may be changed later. */
   login: readonly [string, string] | null = null;
   readonly #rig: ShardRig;
@@ -78,6 +80,7 @@ export class StandbyRig {
   start(machine: StandbyMachine): void {
     const { host, process } = machine;
     const clock = new SimClock(this.#rig.scheduler, process, { offsetMs: 0, driftPpm: 0 });
+    clock.jumpWallMs(this.aheadMs);
     const random = new SimRandom(`${host} ${++this.#starts}`);
     const [disk, network] = [machine.disk.attach(process), this.#rig.network.attach(process, host)];
     const logger = { log: (_level: string, event: string) => void machine.events.push(event) };

@@ -66,6 +66,25 @@ describe('a change of password', () => {
     expect(standby.client().pipeline('AUTH new', `GET ${A}`)).toEqual(['OK', '0']);
   });
 
+  it.each([3_600_000, -3_600_000])(
+    'holds over a restart, and ends, with a clock that is %i ms ahead',
+    (aheadMs) => {
+      const { rig, standby, machine, rotate } = locked();
+      rotate();
+      rig.run(8000);
+      for (const { id } of rig.machines) rig.network.block('standby1', `node${id}`);
+      standby.crash(machine);
+      standby.aheadMs = aheadMs;
+      standby.start(machine);
+      rig.run(3000);
+      expect(machine.node?.readiness().text).toBe('locked out');
+      standby.login = ['default', 'new'];
+      rig.network.healAll();
+      rig.run(8000);
+      expect(machine.node?.readiness().text).toBe('ok');
+    },
+  );
+
   it('closes a distant standby that has missed it', () => {
     const { rig, machine, rotate } = locked();
     for (const { id } of rig.machines) rig.network.block('standby1', `node${id}`);
@@ -249,6 +268,20 @@ describe('a standby', () => {
     rig.network.healAll();
     rig.run(10_000);
     expect([unreadable(), damaged()]).toEqual([[], '0']);
+  });
+
+  it('counts the round trips of a cut as lag', () => {
+    const rig = primary(1, 1);
+    const [{ node }] = new StandbyRig(rig, 'server').startAll().catchUp().machines;
+    rig.network.delay('node1', 'standby1', 400_000);
+    const client = rig.client();
+    const lagsMs = Array.from({ length: 100 }, () => {
+      client.ask(`INCR ${A}`);
+      rig.run(50);
+      return node?.standby?.following.status().lagMs ?? 0;
+    });
+    // The answers to MARK, CONFIRM and LOG.
+    expect(Math.min(...lagsMs.slice(50))).toBeGreaterThanOrEqual(3 * 400);
   });
 
   it('gets a value that takes longer than a reply may, and says its true lag meanwhile', () => {

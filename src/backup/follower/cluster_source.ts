@@ -128,7 +128,9 @@ export class ClusterSource implements Source {
       } else {
         const pastMs = parting && Math.max(parting.timeMs, log.last.timeMs ?? 0);
         intake.onBehind(cut.entries);
-        const gap = yield* this.#fetch({ ...cut, timeMs: pastMs ?? cut.timeMs }, intake);
+        // The cut has every write from before its beginning, so the lag counts from there.
+        const begunMs = Math.floor(cut.timeMs - (clock.monotonicMs() - cut.beganAtMs));
+        const gap = yield* this.#fetch({ ...cut, timeMs: pastMs ?? begunMs }, intake);
         if (gap !== null) return this.#cuts.parting === null ? gap : SWITCH;
         intake.onFetched();
       }

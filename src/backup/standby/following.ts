@@ -69,7 +69,7 @@ export class Following {
   #logged = { trouble: null as string | null, troubleAtMs: 0, progressAtMs: 0 };
 
   constructor(options: FollowingOptions) {
-    this.#lockout = new Lockout(options.disk, options.lockout, options.front, options.source.wallMs());
+    this.#lockout = new Lockout(options.disk, options.lockout, options.front, options.clock.monotonicMs());
     this.#options = { ...options, onEvent: this.#onEvent };
   }
 
@@ -197,7 +197,7 @@ export class Following {
   readonly #onEvent = (event: FollowerEvent): void => {
     // Before the first base nobody is served anyway.
     if (event.type === 'trouble' && isLoginRefusal(event.error) && this.#follower?.moment)
-      this.#lockout.onRefused(this.#options.source.wallMs());
+      this.#lockout.onRefused(this.#options.clock.monotonicMs());
   };
 
   *#open(): Steps<Follower> {
@@ -269,7 +269,9 @@ export class Following {
     this.shown = shown;
     this.#isShowing = true;
     this.#shownAtMs = clock.monotonicMs();
-    this.#lockout.onShown(timeMs);
+    // Until the primary has answered, a wrong clock can make an old moment look new.
+    const ageMs = Math.max(source.wallMs() - timeMs, source.contact?.().silentMs ?? 0);
+    this.#lockout.onShown(this.#shownAtMs - ageMs);
   }
 }
 

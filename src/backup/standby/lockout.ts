@@ -12,22 +12,22 @@ export class Lockout {
   readonly #disk: Disk;
   readonly #path: string;
   readonly #front: Pick<Standby, 'setLockedOut'>;
-  /** On the clock that names the moments. Null while the standby serves. */
+  /** On the monotonic clock, since a wall clock may differ from the primary's. Null while the standby serves. */
   #refusedAtMs: number | null = null;
 
-  constructor(disk: Disk, path: string, front: Pick<Standby, 'setLockedOut'>, wallMs: number) {
+  constructor(disk: Disk, path: string, front: Pick<Standby, 'setLockedOut'>, nowMs: number) {
     this.#disk = disk;
     this.#path = path;
     this.#front = front;
-    if (disk.exists(path)) this.onRefused(wallMs);
+    if (disk.exists(path)) this.onRefused(nowMs);
   }
 
   get isOn(): boolean {
     return this.#refusedAtMs !== null;
   }
 
-  onRefused(wallMs: number): void {
-    this.#refusedAtMs = wallMs;
+  onRefused(nowMs: number): void {
+    this.#refusedAtMs = nowMs;
     this.#front.setLockedOut(true);
     if (this.#disk.exists(this.#path)) return;
     try {
@@ -39,7 +39,7 @@ export class Lockout {
     }
   }
 
-  /** @throws DiskError */
+  /** @param momentMs On the monotonic clock. @throws DiskError */
   onShown(momentMs: number): void {
     if (this.#refusedAtMs === null || momentMs <= this.#refusedAtMs) return;
     if (this.#disk.exists(this.#path)) this.#disk.remove(this.#path);
