@@ -22,8 +22,8 @@ import { type CatchUpParts, catchUp } from '../pubsub/catch_up.ts';
 
 /** How long listeners wait for the successor to serve. After that, it may do so without being able to tell this cluster. */
 const SERVING_MS = 30_000;
-/** How long they have to subscribe there. All writes of drivers and proxies may wait that long. */
-const SUBSCRIBING_MS = 2500;
+/** How long they have to subscribe there, which takes some six round trips. All calls of drivers and proxies may wait that long. */
+const SUBSCRIBING_MS = 4000;
 /** By then, the nodes that began later have closed their listeners too. */
 const CLOSING_MS = 1000;
 const ANSWER_MS = 500;
