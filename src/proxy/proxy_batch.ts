@@ -150,12 +150,6 @@ export class ProxyBatch {
     );
     if (first.watched.length > 0) value.watched = [...first.watched];
     if (this.#anchor.length > 0) value.anchor = this.#anchor;
-    // A script's source need not show that it publishes.
-    else if (
-      owner.lagging !== null &&
-      units.some(({ mayPublish, sources }) => mayPublish || sources.length > 0)
-    )
-      value.anchor = owner.lagging.anchorAt(owner.clock.monotonicMs());
     const waitMs = this.#waitMsOf(first);
     if (waitMs > 0) value.spareMs = owner.timeoutMs;
     const readLevel = {
@@ -165,6 +159,7 @@ export class ProxyBatch {
       amend: (answer: Relayed) => this.#amended(value, units, answer),
       isUnrepeatable: first.last.command.verb === 'task' && !isRepeatable(first.last.command),
       isProgress: ({ message }: { readonly message: string }) => this.#waitsForIndex(first, message),
+      onSend: this.#namingLagging(value, units),
       pieces: this,
     };
     const call = owner.engine.call({ case: 'relay', value }, readLevel, (outcome) => {
@@ -215,6 +210,17 @@ export class ProxyBatch {
       value: create(RelayedSchema, { replies: [refusal] }),
     });
     return true;
+  }
+
+  /** Each attempt names the lagging messages anew, since it may go to a successor. */
+  #namingLagging(value: Fields<'relay'>, units: readonly Unit[]): (() => void) | undefined {
+    const { lagging, engine, clock } = this.#owner;
+    if (lagging === null || this.#anchor.length > 0) return undefined;
+    // A script's source need not show that it publishes.
+    if (!units.some(({ mayPublish, sources }) => mayPublish || sources.length > 0)) return undefined;
+    return () => {
+      value.anchor = lagging.anchorAt(clock.monotonicMs(), engine.map.cluster);
+    };
   }
 
   #dropPieces(): void {
@@ -276,7 +282,7 @@ export class ProxyBatch {
     const { status, replies, anchor } = outcome.value;
     if (anchor.length > 0 && status !== RelayStatus.ANCHORED) {
       owner.lagging ??= new LaggingMessages();
-      owner.lagging.add(anchor, owner.clock.monotonicMs());
+      owner.lagging.add(anchor, owner.clock.monotonicMs(), owner.engine.map.cluster);
     }
     const isWaiting =
       status === RelayStatus.TIMED_OUT && owner.clock.monotonicMs() < (this.#waitsUntilMs ?? 0);

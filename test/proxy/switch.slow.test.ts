@@ -44,6 +44,9 @@ describe('in a planned switch', () => {
     const rig = new ProxyRig(2);
     rig.addProxy('far');
     rig.client().ask('CONFIG SET notify-keyspace-events E$');
+    // Each message then names the one before it, which this node has not confirmed and the successor never gets.
+    rig.kill(3);
+    rig.run(2000);
     const standby = new StandbyRig(rig, 2).startAll().catchUp();
     // Its subscriber takes far longer to reach the successor than the other proxy's publisher.
     for (const { host } of standby.machines) rig.network.delay('far', host, 100_000);
@@ -71,7 +74,9 @@ describe('in a planned switch', () => {
     };
     switchTo(standby);
     for (const { id } of rig.machines) rig.crash(id);
-    switchTo(new StandbyRig(rig, rig.machines, 'standby1').startAll().catchUp());
+    const old = new StandbyRig(rig, rig.machines, 'standby1');
+    old.setAside = 'today';
+    switchTo(old.startAll().catchUp());
     rig.run(500);
 
     const [near, far, sets, changes] = loops.map(({ replies }) => replies);

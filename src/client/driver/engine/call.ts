@@ -55,6 +55,8 @@ export interface CallTerms<K extends Kind = never> {
   readonly isUnrepeatable?: boolean;
   /** Whether a failure that is retried shows that the cluster works on the call. The timeout then begins anew. */
   isProgress?(failure: Failure): boolean;
+  /** Called before each attempt. It may bring the body's fields up to date. */
+  readonly onSend?: (() => void) | undefined;
   /** Returns a body that is sent in place of giving this answer, or null. It keeps the call's lane and number. */
   amend?(answer: Answer<K>): Body<K> | null;
   /** Sees each response first, and returns true for one after which the attempt goes on. */
@@ -266,6 +268,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
       this.#lane < 0
         ? undefined
         : { session: this.#sessionId, lane: this.#lane, number: this.#number, repeated: this.#isInDoubt };
+    this.#terms.onSend?.();
     const id = channel.nextId();
     const failure = channel.send(
       { id, timeoutMs, once, consistency: this.#terms.consistency, body: this.#withRestOfWait(this.body) },

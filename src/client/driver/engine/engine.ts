@@ -49,7 +49,7 @@ export class Engine {
     return this.#context.pool.nodeIds;
   }
 
-  get map(): Pick<Pool, 'shardOf' | 'isSplit' | 'reachedAddresses' | 'reachedIds'> {
+  get map(): Pick<Pool, 'shardOf' | 'isSplit' | 'reachedAddresses' | 'reachedIds' | 'cluster'> {
     return this.#context.pool;
   }
 

@@ -147,6 +147,11 @@ export class Pool {
     return reached.map(({ address }) => address);
   }
 
+  /** It is another object after each move. */
+  get cluster(): KnownCluster | undefined {
+    return this.#cluster;
+  }
+
   get reachedIds(): number[] {
     return [...this.#open.keys()];
   }
