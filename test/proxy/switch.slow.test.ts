@@ -93,6 +93,25 @@ describe('in a planned switch', () => {
     expect([...subscribers, restless].map(({ raw }) => raw.isClosed)).toEqual([false, false, false]);
   });
 
+  it('publishers wait for the subscriber at a node that answers a second late', () => {
+    const rig = new ProxyRig();
+    const [slow, ...others] = NODES.toSorted(
+      (a, b) => Number(a === `node${rig.leader()}`) - Number(b === `node${rig.leader()}`),
+    );
+    rig.addProxy('far', { nodes: [{ host: slow, port: 9000 }] });
+    for (const other of others) rig.network.block('far', other);
+    const standby = new StandbyRig(rig, 'server', others[0]).startAll().catchUp();
+    const [subscriber, publisher] = [rig.application('far'), rig.application()];
+    subscriber.ask('SUBSCRIBE news');
+    expect(publisher.ask('PUBLISH news before')).toBe(1);
+    for (const other of others) rig.network.delay(slow, other, 1_000_000);
+    rig.network.delay('far', 'standby1', 200_000);
+    standby.promote();
+    expect(publisher.ask('PUBLISH news after')).toBe(1);
+    rig.run(300);
+    expect(received(subscriber).map((push) => push[2])).toEqual(['before', 'after']);
+  });
+
   it('a cache is flushed before the successor takes a write, and tracked there', () => {
     const rig = new ProxyRig(1, {}, 1);
     const standby = new StandbyRig(rig, 'server').startAll().catchUp();

@@ -6,8 +6,8 @@
  * 2. It sends each **listener**, the connection of a proxy's subscriber, its last messages and events, and the successor's addresses.
  * 3. It holds its other clients until no node has a listener. A proxy closes its listener once it has subscribed at the successor.
  *
- * A listener that takes too long is closed, and the proxy then closes its subscriber. So is one at a node that learns in a single step
- * that a successor serves: that one may have had messages for a long time.
+ * A listener that takes too long is closed, and the proxy then closes its subscriber. So are all if no node has seen the cluster retire
+ * before the successor served: it was promoted without this cluster, and may have had messages for a long time.
  */
 
 import type { Retirement } from '../../../base/retirement.ts';
@@ -26,15 +26,21 @@ const SERVING_MS = 30_000;
 const SUBSCRIBING_MS = 4000;
 /** By then, the nodes that began later have closed their listeners too. */
 const CLOSING_MS = 1000;
-const ANSWER_MS = 500;
+const ANSWER_MS = 1500;
 const POLL_MS = 20;
 
 const MessageType = messageTypes({ ListenersQuestion: 100, ListenersAnswer: 101 });
-const LISTENERS: Query<number> = {
+/** The question names the successor, unless its sender does not know yet whether the switch is planned. */
+const LISTENERS: Query<Answer> = {
   question: MessageType.ListenersQuestion,
   answer: MessageType.ListenersAnswer,
-  decode: ([count]) => decodeNumber(count),
+  decode: ([listeners, isPlanned]) => ({ listeners: decodeNumber(listeners), isPlanned: isPlanned === true }),
 };
+
+interface Answer {
+  readonly listeners: number;
+  readonly isPlanned: boolean;
+}
 
 type Parts = Pick<Services, 'bus' | 'shards' | 'clients'> & CatchUpParts;
 
@@ -42,9 +48,12 @@ export class Handover {
   /** Called when the clients are no longer held. */
   onRelease: () => void = () => {};
   readonly #parts: Parts;
-  #state: 'serving' | 'retired' | 'moving' | 'over' = 'serving';
+  /** `unsure`: the node has learned in one step that a successor serves, perhaps because it lags or has restarted. */
+  #state: 'serving' | 'retired' | 'unsure' | 'moving' | 'over' = 'serving';
   /** What another node has told this one. */
   #heard: Retirement | null = null;
+  /** The listeners that are to be sent on at the next poll. */
+  #untold: ClientState[] = [];
   #deadline: Timer | null = null;
   #pause: Timer | null = null;
 
@@ -52,9 +61,11 @@ export class Handover {
     this.#parts = parts;
     parts.bus.answer(LISTENERS, ([addresses], reply) => {
       const successor = decodeList(addresses).map(decodeText);
-      this.#heard = { successor, ids: [], isServing: false };
-      this.#move(successor);
-      reply([this.#listeners.length]);
+      if (successor.length > 0) {
+        this.#heard = { successor, ids: [], isServing: false };
+        this.#move(successor);
+      }
+      reply([this.#listeners.length, this.#state === 'retired' || this.#state === 'moving']);
     });
   }
 
@@ -65,7 +76,7 @@ export class Handover {
 
   /** The clients must not be sent on yet, even if the successor serves. */
   get holdsClients(): boolean {
-    return this.#state === 'retired' || this.#state === 'moving';
+    return this.#state !== 'over' && this.#parts.shards.retirement?.successor.length !== 0;
   }
 
   onRetirement(): void {
@@ -77,8 +88,13 @@ export class Handover {
       this.#state = 'retired';
       this.#closeOthers();
       this.#after(SERVING_MS, () => this.#end());
-    } else if (this.#state === 'serving') this.#end();
-    else if (retirement.isServing) this.#move(retirement.successor);
+    } else if (this.#state === 'serving') {
+      this.#state = 'unsure';
+      this.#closeOthers();
+      this.#ask([], (answers) =>
+        answers.some(({ isPlanned }) => isPlanned) ? this.#move(retirement.successor) : this.#end(),
+      );
+    } else if (this.#state === 'retired' && retirement.isServing) this.#move(retirement.successor);
   }
 
   stop(): void {
@@ -99,38 +115,49 @@ export class Handover {
       this.#close(this.#listeners);
       this.#after(CLOSING_MS, () => this.#end());
     });
-    this.#count(successor, () => {
-      this.#parts.pubsub.askForAnchor((anchor) => {
-        for (const listener of this.#listeners) this.#sendOn(listener, anchor, successor);
-      });
+    this.#ask(successor, () => {
+      this.#untold = this.#listeners;
       this.#awaitListeners(successor);
     });
   }
 
-  #sendOn(listener: ClientState, anchor: Uint8Array[], successor: readonly string[]): void {
-    const { subscriber } = listener;
-    if (subscriber === null) return;
-    catchUp(this.#parts, subscriber, anchor, this.#parts.clock.monotonicMs(), (outcome) => {
-      if (listener.subscriber !== subscriber) return;
-      if ('anchor' in outcome) subscriber.outlet?.({ scope: 'moved', name: utf8(successor.join()) });
-      else this.#close([listener]);
-    });
-  }
-
   #awaitListeners(successor: readonly string[]): void {
+    const untold = this.#untold.splice(0);
+    if (untold.length > 0)
+      this.#parts.pubsub.askForAnchor((anchor) => {
+        for (const listener of untold) this.#sendOn(listener, anchor, successor);
+      });
     this.#pause = this.#parts.clock.after(POLL_MS, () =>
-      this.#count(successor, (count) => (count === 0 ? this.#end() : this.#awaitListeners(successor))),
+      this.#ask(successor, (answers, silent) => {
+        // A node that is only slow may have listeners.
+        const isDone =
+          silent + this.#listeners.length === 0 && answers.every(({ listeners }) => listeners === 0);
+        if (isDone) this.#end();
+        else this.#awaitListeners(successor);
+      }),
     );
   }
 
-  /** Counts the listeners of all nodes that answer. */
-  #count(successor: readonly string[], done: (count: number) => void): void {
-    this.#parts.bus.ask(LISTENERS, {
+  #sendOn(listener: ClientState, anchor: Uint8Array[], successor: readonly string[]): void {
+    const { subscriber } = listener;
+    if (subscriber === null || this.#state !== 'moving') return;
+    catchUp(this.#parts, subscriber, anchor, this.#parts.clock.monotonicMs(), (outcome) => {
+      if (listener.subscriber !== subscriber) return;
+      if ('anchor' in outcome) subscriber.outlet?.({ scope: 'moved', name: utf8(successor.join()) });
+      else this.#untold.push(listener);
+    });
+  }
+
+  /** @param done Is not called once the state has changed. It also gets the number of the nodes that are up, and have not answered. */
+  #ask(successor: readonly string[], done: (answers: readonly Answer[], silent: number) => void): void {
+    const { bus } = this.#parts;
+    const state = this.#state;
+    bus.ask(LISTENERS, {
       fields: [successor],
       waitMs: ANSWER_MS,
       done: (answers) => {
-        if (this.#state === 'moving')
-          done([...answers.values()].reduce((sum, count) => sum + count, this.#listeners.length));
+        const silent = bus.peers.filter((peer) => bus.isUp(peer) && !answers.has(peer));
+        if (this.#state === state) done([...answers.values()], silent.length);
       },
     });
   }
