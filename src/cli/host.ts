@@ -5,9 +5,11 @@
 
 import { mkdirSync, rmSync } from 'node:fs';
 import { hostname, machine, release, totalmem, type } from 'node:os';
-import { formatAddress, isSameAddress, parseHost, storedAddress } from '../base/address.ts';
+import type { FormerPrimary } from '../backup/standby/standby_files.ts';
+import { formatAddress, isSameAddress, parseAddress, parseHost, storedAddress } from '../base/address.ts';
 import { setDefectReporter } from '../base/defects.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
+import type { Retirement } from '../base/retirement.ts';
 import { assertComplete } from '../directory/paths.ts';
 import { defectLog } from '../io/defect_log.ts';
 import type { LogLevel } from '../io/logger.ts';
@@ -60,6 +62,8 @@ import { diskOptionsOf, tuningOf } from './settings.ts';
 import {
   assertNoStandby,
   clearStandby,
+  flagsToFollow,
+  formerPrimaryIn,
   overrideStandby,
   standbyNetworkOf,
   standbySettingsOf,
@@ -93,8 +97,8 @@ interface StandingBy {
   readonly self: Address;
   /** Null for a server. */
   readonly peers: readonly Address[] | null;
-  /** Reads from the directory how the node starts once it is promoted. */
-  readonly promoted: () => HostOptions;
+  /** Set if the node has become a standby by itself. */
+  readonly former?: FormerPrimary;
 }
 
 /** What a process sets up once. It may run a standby and several members, one after the other. */
@@ -124,12 +128,16 @@ export interface CommonHostOptions {
   /** See `settings.ts` and `security_flags.ts`. */
   readonly flags?: Values;
   readonly logLevel: LogLevel | 'silent';
+  /** Reads from the directory how the node starts without `--standby-of`. */
+  readonly asPrimary: () => HostOptions;
+  /** False for `envelopedb server`. */
+  readonly hasPeers: boolean;
 }
 
 /** Starts the node and returns once it listens. The process ends when a stop is requested, or the node fails later. */
-export async function startNode(options: HostOptions): Promise<Node> {
-  const { directory, flags = {} } = options;
-  const logger = loggerOf(options);
+export async function startNode(asked: HostOptions): Promise<Node> {
+  const { directory, flags = {} } = asked;
+  const logger = loggerOf(asked);
   logger.log('info', 'starting', { version: version(), nodejs: process.version, directory });
   setStopper(stopperOf(null, logger));
   // Honour a pending stop signal before anything is written or cleared.
@@ -147,6 +155,8 @@ export async function startNode(options: HostOptions): Promise<Node> {
   if ((diskSpace(directory)?.freeBytes ?? START_BYTES) < START_BYTES)
     rmSync(`${directory}/${SPARE_FILE}`, { force: true });
   const lock = lockDirectory(directory);
+  const former = asked.clear || asked.type === 'standby' ? null : await formerPrimaryIn(disk, directory);
+  const options = former === null ? asked : { ...asked, ...standingByAs(asked, ownAddressOf(asked), former) };
   // Discovery repeats its own unfinished restore.
   if (!options.clear && options.type !== 'discovering' && options.type !== 'standby')
     assertComplete(disk, directory);
@@ -178,12 +188,13 @@ async function run(host: Host, start: HostOptions): Promise<Node> {
 }
 
 /** Returns the first node that this process runs: the standby's front, or the member that it has become. */
-async function standBy(host: Host, { self, peers, promoted }: StandingBy): Promise<Node> {
+async function standBy(host: Host, { self, peers, former }: StandingBy): Promise<Node> {
   const { directory, flags = {}, logger, admin } = host;
   const { runStandbyNode } = await import('../backup/standby/standby_node.ts');
   const { standbySourceOf } = await import('./standby_source.ts');
   const listen = host.listen ?? self;
-  const name = formatAddress(peers === null ? { ...self, host: hostname() } : self);
+  const name = standbyNameOf(host, self);
+  const sourceFlags = former === undefined ? flags : flagsToFollow(flags, former.retirement.successor);
   let front: Promise<() => void> | null = null;
   let closeSource = (): void => {};
   return await new Promise((resolve, reject) => {
@@ -198,15 +209,17 @@ async function standBy(host: Host, { self, peers, promoted }: StandingBy): Promi
       (await front)?.();
       // The front's threads have ended with it.
       const tuning = front === null ? host.tuning : tuningOf(flags, containerLimitBytes());
-      return await run({ ...host, tuning }, promoted());
+      return await run({ ...host, tuning }, host.asPrimary());
     };
     runStandbyNode({
       front: { ...nodeOptionsOf(host, null), listen, address: self },
       address: peers && storedAddress(self),
       peers: peers?.map(storedAddress) ?? [],
-      sourceName: standbySettingsOf(flags).source,
+      sourceName: standbySettingsOf(flags['standby-of'] ? flags : sourceFlags).source,
+      // Only the settings make a node serve reads as a standby.
+      retirement: flags['standby-of'] ? undefined : former?.retirement,
       openSource: (done) =>
-        void standbySourceOf(flags, name).then(
+        void standbySourceOf(sourceFlags, name).then(
           ({ source, close }) => {
             closeSource = close;
             done({ ok: true, value: source });
@@ -223,6 +236,55 @@ async function standBy(host: Host, { self, peers, promoted }: StandingBy): Promi
       onPromoted: () => void becomeMember().then(resolve, onFailure),
       onFailure,
     });
+  });
+}
+
+/** @param own The node's address as its settings give it. */
+function standingByAs(options: CommonHostOptions, own: Address, former: FormerPrimary): StandingBy {
+  if (!options.hasPeers) return { type: 'standby', self: own, peers: null, former };
+  const addressOf = (stored: string): Address => given('a member', parseAddress(stored));
+  return { type: 'standby', self: addressOf(former.address), peers: former.peers.map(addressOf), former };
+}
+
+function ownAddressOf(start: Start | Discovering | StandingBy): Address {
+  return start.type === 'founder' ? start.members[start.id - 1] : start.self;
+}
+
+/** Under this name the primary shows the standby. */
+function standbyNameOf({ hasPeers }: Host, self: Address): string {
+  return formatAddress(hasPeers ? self : { ...self, host: hostname() });
+}
+
+/** Makes the retired node a standby of its successor. */
+async function followSuccessorOf(
+  host: Host,
+  { node, release }: OpenNode,
+  own: Address,
+  retirement: Retirement,
+): Promise<void> {
+  const { flags = {}, logger, admin } = host;
+  const { followSuccessor } = await import('../backup/standby/former_primary.ts');
+  const { standbySourceOf } = await import('./standby_source.ts');
+  const name = standbyNameOf(host, own);
+  followSuccessor(node, retirement, {
+    openSource: (successor, done) =>
+      void standbySourceOf(flagsToFollow(flags, successor), name).then(
+        ({ source }) => done({ ok: true, value: source }),
+        (error) => done({ ok: false, error: toError(error) }),
+      ),
+    compressions: nodeCompressions,
+    onLeaving: () => {
+      release();
+      admin?.wait('starting');
+      setStopper(stopperOf(null, logger));
+    },
+    // The node's threads have ended with it.
+    onStandby: (former) =>
+      void standBy(
+        { ...host, tuning: tuningOf(flags, containerLimitBytes()) },
+        standingByAs(host, own, former),
+      ).catch(exitWith),
+    onFailure: exitWith,
   });
 }
 
@@ -330,6 +392,9 @@ async function openNode(host: Host, start: Start): Promise<OpenNode> {
     endBudget();
     process.off('uncaughtExceptionMonitor', onDefect);
   };
+  node.whenReplaced(
+    (retirement) => void followSuccessorOf(host, { node, release }, ownAddressOf(start), retirement),
+  );
   return { node, release };
 }
 

@@ -17,7 +17,8 @@ import { type CommonHostOptions, type HostOptions, type Start, startNode } from 
 import { type Identity, readIdentity } from './identity.ts';
 import { checkPeerTls } from './security_flags.ts';
 
-export interface NodeCommand extends Omit<CommonHostOptions, 'directory' | 'listen'> {
+export interface NodeCommand
+  extends Omit<CommonHostOptions, 'directory' | 'listen' | 'asPrimary' | 'hasPeers'> {
   readonly port: string;
   readonly host: string;
   readonly peers: string;
@@ -41,17 +42,17 @@ export function hostOptionsOf(command: NodeCommand): HostOptions {
   const self = { host: given('--host', parseHost(command.host)), port };
   const listen = command.listen === '' ? null : { host: given('--listen', parseHost(command.listen)), port };
   const directory = `${command.data}/node-${port}`;
-  const common = { ...rest, directory, listen };
   const { flags = {} } = command;
+  const asPrimary = (): HostOptions =>
+    hostOptionsOf({ ...command, clear: false, flags: { ...flags, 'standby-of': '' } });
+  const common = { ...rest, directory, listen, asPrimary, hasPeers: true };
   checkDiscoveryFlags(flags);
   checkPeerTls(flags, self.host);
   // `--join` names what to do, so it wins over a `standby-of` that a promotion has left behind.
   if (flags['standby-of'] && join === '') {
     const all = given('--peers', parseAddresses(peers));
     const place = flags.discover === true ? findAmongMembers(all, self) : positionAmongMembers(all, self);
-    const promoted = (): HostOptions =>
-      hostOptionsOf({ ...command, clear: false, flags: { ...flags, 'standby-of': '' } });
-    return { ...common, type: 'standby', self: all[place] ?? self, peers: all, promoted };
+    return { ...common, type: 'standby', self: all[place] ?? self, peers: all };
   }
   const startOf = (joined: Identity | null, address: Address): Start => {
     if (join !== '' || joined !== null) {

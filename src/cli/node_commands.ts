@@ -10,6 +10,7 @@ import { ADMIN_PORT_DISTANCE, CLUSTER_PORT_DISTANCE, PORT_MAX } from './cluster_
 import { DEFAULT_NODES } from './cluster_size.ts';
 import { DISCOVERY_FLAGS } from './discovery_settings.ts';
 import { given, givenPath } from './given.ts';
+import type { HostOptions } from './host.ts';
 import type { NodeCommand } from './node.ts';
 import { choiceOption, count, type OptionSpec, port, textOption } from './options.ts';
 import { checkProxy, PROXY_COMMAND } from './proxy.ts';
@@ -199,12 +200,10 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
       const common = commonOptionsOf(values);
       const self = { host: given('--host', parseHost(String(values.host))), port: Number(values.port) };
       const { startNode } = await import('./host.ts');
-      const host = { ...common, directory: common.data };
-      const promoted = () => ({ ...host, type: 'founder', id: 1, members: [self] }) as const;
+      const asPrimary = (): HostOptions => ({ ...host, type: 'founder', id: 1, members: [self] });
+      const host = { ...common, directory: common.data, asPrimary, hasPeers: false };
       checkStandbyFlags(values);
-      await startNode(
-        values['standby-of'] ? { ...host, type: 'standby', self, peers: null, promoted } : promoted(),
-      );
+      await startNode(values['standby-of'] ? { ...host, type: 'standby', self, peers: null } : asPrimary());
     },
   },
   PROXY_COMMAND,

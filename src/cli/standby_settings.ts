@@ -2,10 +2,10 @@
 
 import { rmSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
-import type { StandbySettings } from '../backup/standby/standby_files.ts';
+import type { FormerPrimary, StandbySettings } from '../backup/standby/standby_files.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
-import { PROMOTED_FILE, STAGE_FILE, STANDBY_DIRECTORY } from '../directory/paths.ts';
+import { FORMER_FILE, PROMOTED_FILE, STAGE_FILE, STANDBY_DIRECTORY } from '../directory/paths.ts';
 import type { Disk } from '../io/disk.ts';
 import type { Network } from '../io/network.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
@@ -20,7 +20,11 @@ export const STANDBY_FLAGS = {
     'SOURCE',
     'Follow a cluster, and serve its reads until envelopedb promote: host:port of one of its nodes, or its history, a folder or s3://bucket/prefix',
   ),
-  'standby-user': textOption('NAME', 'The user to log in as at that node', 'default'),
+  'standby-user': textOption(
+    'NAME',
+    'The user to log in as at that node, or at the successor of a retired one',
+    'default',
+  ),
   'standby-password-file': textOption('FILE', 'Holds the password of that user'),
   'standby-tls-ca': textOption('FILE', "The authorities that sign that cluster's certificates, in PEM"),
   'standby-tls-cert': textOption('FILE', 'The certificate to present to it, in PEM'),
@@ -78,6 +82,18 @@ export function assertNoStandby(disk: Pick<Disk, 'exists'>, directory: string): 
     'USAGE',
     `${directory} holds a standby: start it with --standby-of, and make it a primary with envelopedb promote`,
   );
+}
+
+/** Null unless the directory's node has become a standby by itself. */
+export async function formerPrimaryIn(disk: Disk, directory: string): Promise<FormerPrimary | null> {
+  if (![STAGE_FILE, FORMER_FILE].every((name) => disk.exists(`${directory}/${STANDBY_DIRECTORY}/${name}`)))
+    return null;
+  const { StandbyFiles } = await import('../backup/standby/standby_files.ts');
+  return new StandbyFiles(disk, directory).readFormer();
+}
+
+export function flagsToFollow(flags: Values, successor: readonly string[]): Values {
+  return { ...flags, 'standby-of': successor.join(), 'standby-history': '', 'encryption-key-file': '' };
 }
 
 export function standbySettingsOf(flags: Values): StandbySettings {

@@ -17,6 +17,7 @@ export const RETIRED_FILE = 'retired';
 /** All files of a standby lie in this directory, until it is promoted. See `backup/standby/standby_files.ts`. */
 export const STANDBY_DIRECTORY = 'standby';
 export const STAGE_FILE = 'STAGE';
+export const FORMER_FILE = 'FORMER';
 export const PROMOTED_FILE = '.promoted';
 
 const TOP = /^(vote-[ab]|snapshot|mend|odd|peer-keys|identity-\d+|(identity|founder|shards)\.json|BACKUP)$/;

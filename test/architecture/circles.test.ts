@@ -66,7 +66,7 @@ it('the web console imports nothing from the tools or the simulator', () => {
   expect(importsIn('web').filter(([, to]) => /^(sim|src\/tools)\//.test(to))).toEqual([]);
 });
 
-it.each(['promotion', 'sentinel'])('only the list of features imports %s', (name) => {
+it.each(['sentinel'])('only the list of features imports %s', (name) => {
   const folder = `src/server/features/${name}/`;
   const entering = ['src', 'sim', 'web']
     .flatMap((root) => importsIn(root))

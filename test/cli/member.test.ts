@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { startNode } from '../../src/cli/host.ts';
+import { type HostOptions, startNode } from '../../src/cli/host.ts';
 import { runMember } from '../../src/cli/member.ts';
 import { version } from '../../src/cli/version.ts';
 import { PEER_REVISION } from '../../src/server/peers/peer_protocol.ts';
@@ -14,14 +14,17 @@ it('member add tells a voter from a new learner, and member list shows versions 
   const [port = 0, other = 0] = await freePorts(2);
   const node = `127.0.0.1:${port}`;
   const members = [{ host: '127.0.0.1', port }];
-  const running = await startNode({
+  const asPrimary = (): HostOptions => ({
     type: 'founder',
     id: 1,
     members,
     directory,
     clear: false,
     logLevel: 'silent',
+    asPrimary,
+    hasPeers: true,
   });
+  const running = await startNode(asPrimary());
   try {
     expect(await runMember({ action: 'add', which: node, node })).toBe('node 1 is a voter already\n');
     const added = 'node 2 is a learner; start it with --join, and it becomes a voter\n';

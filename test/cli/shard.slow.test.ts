@@ -6,7 +6,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { defaultsOf } from '../../src/cli/args.ts';
 import { claimClusterSize } from '../../src/cli/cluster_size.ts';
 import { configure } from '../../src/cli/config.ts';
-import { startNode } from '../../src/cli/host.ts';
+import { type HostOptions, startNode } from '../../src/cli/host.ts';
 import { checkNode, NODE_COMMANDS } from '../../src/cli/node_commands.ts';
 import { tuningOf } from '../../src/cli/settings.ts';
 import { runDrain, runShard } from '../../src/cli/shard.ts';
@@ -25,7 +25,15 @@ it('warns of scripts before the first split only, waits for the shards, and pass
   const [port] = await freePorts(1);
   const self = { host: '127.0.0.1', port };
   const place = { type: 'founder', id: 1, members: [self], directory: scratch() } as const;
-  const running = await startNode({ ...place, clear: false, logLevel: 'silent', flags: { zone: 'a' } });
+  const asPrimary = (): HostOptions => ({
+    ...place,
+    clear: false,
+    logLevel: 'silent',
+    flags: { zone: 'a' },
+    asPrimary,
+    hasPeers: true,
+  });
+  const running = await startNode(asPrimary());
   onTestFinished(() => new Promise((resolve) => running.stop(() => resolve())));
   const stderr = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(() => stderr.mockRestore());

@@ -365,10 +365,16 @@ export class CutTaker {
       this.#successor = { address, marked: outcome.value, generation };
   }
 
+  #isLeft({ history }: Member): boolean {
+    return history === OF_STANDBY || this.ancestors.some((one) => one.history === history);
+  }
+
   *#mark(): Steps<Marks> {
     this.#followMembers();
     const fresh: Member[] = [];
-    const asked = this.#all.filter(({ isBusy }) => !isBusy);
+    // The named node may belong to a cluster that was left, which waits for its followers to fall silent.
+    const isSeedLeft = this.#failingSinceMs === null && this.#isLeft(this.#seed);
+    const asked = this.#all.filter((member) => !member.isBusy && !(member === this.#seed && isSeedLeft));
     for (const member of asked) {
       this.#ask<Marked>(member, ['MARK', 0], (outcome) => {
         this.#onMarked(member, outcome);

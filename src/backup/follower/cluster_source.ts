@@ -15,7 +15,7 @@ import { TableFetcher } from '../cluster/table_fetcher.ts';
 import { checkTableFile } from '../history/table_check.ts';
 import { begin, Waits } from '../waits.ts';
 import { diverged, type MomentLog } from './moment_log.ts';
-import { type Base, type Gap, type Intake, otherHistory, type Source } from './source.ts';
+import { type Base, type Contact, type Gap, type Intake, otherHistory, type Source } from './source.ts';
 
 const INTERVAL_MS = 200;
 /**
@@ -146,9 +146,10 @@ export class ClusterSource implements Source {
     if (this.#reporter !== undefined) this.#reporter.enrolment = [digest, address];
   }
 
-  contact(): { readonly addresses: readonly string[]; readonly silentMs: number } {
-    const { addresses, heardAtMs } = this.#cuts;
+  contact(): Contact {
+    const { addresses, heardAtMs, ancestors } = this.#cuts;
     return {
+      ancestors,
       addresses: addresses.map(formatAddress),
       silentMs: this.#options.clock.monotonicMs() - heardAtMs,
     };

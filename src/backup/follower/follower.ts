@@ -203,10 +203,11 @@ export class Follower {
   /**
    * Builds a new copy beside the old one, up to a moment that lacks nothing of the old one's. It tries until it succeeds.
    * @param onSwitch Runs when `replay` is the new copy's, before the old one is closed.
+   * @param history Without a copy: the source must have this one, or be its successor.
    * @throws As `next`. The old copy then stays.
    */
-  takeBase(onSwitch?: () => Steps<void>): Steps<void> {
-    return this.#changeDirectory(this.#takeBase(onSwitch));
+  takeBase(onSwitch?: () => Steps<void>, history: string | null = null): Steps<void> {
+    return this.#changeDirectory(this.#takeBase(onSwitch, this.#copy?.log.history ?? history));
   }
 
   /** `close` is not done before such steps are, or the next follower could meet their changes. */
@@ -239,12 +240,12 @@ export class Follower {
     if (error !== null) throw error;
   }
 
-  *#takeBase(onSwitch: (() => Steps<void>) | undefined): Steps<void> {
+  *#takeBase(onSwitch: (() => Steps<void>) | undefined, history: string | null): Steps<void> {
     const { disk, directory, onEvent } = this.#options;
     const old = this.#copy;
     for (let pauseMs = RETRY_MS.first; this.#copy === old; pauseMs = Math.min(2 * pauseMs, RETRY_MS.last)) {
       try {
-        yield* this.#build(old);
+        yield* this.#build(old, history);
       } catch (error) {
         if (this.#isClosed) throw error;
         this.#onTrouble(toError(error), 'base');
@@ -316,14 +317,14 @@ export class Follower {
   }
 
   /** One attempt of `takeBase`. The log is fetched during the download, since the nodes keep only so much of it. */
-  *#build(old: Copy | null): Steps<void> {
+  *#build(old: Copy | null, history: string | null): Steps<void> {
     const { disk, directory, source } = this.#options;
     this.#endFetcher();
     this.#assertOpen();
     // The switch to this copy may be durable although its checkpoint has failed. It must not be taken apart then.
     const number = Math.max(old?.number ?? 0, readCheckpoint(disk, directory)?.copy ?? 0) + 1;
     const path = copyDirectory(directory, number);
-    const base = yield* source.openBase(old?.log.history ?? null);
+    const base = yield* source.openBase(history);
     this.#assertOpen();
     for (const name of ['moments', 'kept']) yield* removeInSteps(disk, `${path}/${name}`);
     const positions = startOf(base);

@@ -7,7 +7,7 @@ import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { GroupId, Index } from '../../log/entry.ts';
 import type { TableEntry } from '../../lsm/manifest.ts';
-import type { Marked } from '../../wire/backup/history_transfer.ts';
+import type { Marked, MarkedAncestor } from '../../wire/backup/history_transfer.ts';
 import type { Position } from '../history/contents.ts';
 import type { MomentLog, Reached } from './moment_log.ts';
 
@@ -60,6 +60,14 @@ export interface Intake {
   onDrained(currentAtMs?: number): void;
 }
 
+export interface Contact {
+  /** Those of its nodes. */
+  readonly addresses: readonly string[];
+  /** For how long none has answered. */
+  readonly silentMs: number;
+  readonly ancestors: readonly MarkedAncestor[];
+}
+
 export interface Source {
   /** For messages. */
   readonly address: string;
@@ -73,8 +81,8 @@ export interface Source {
   recall?(history: string, members: Marked['members'], standbys: readonly string[]): void;
   /** Tells a cluster how this standby will prove its promotion, and where it listens. */
   enrol?(digest: string, address: string): void;
-  /** The nodes of a cluster that it knows, and for how long none has answered. */
-  contact?(): { readonly addresses: readonly string[]; readonly silentMs: number };
+  /** What it knows of a cluster. */
+  contact?(): Contact;
   /** Tells a cluster of its follower. It does not wait. */
   report?(lag: FollowerLag): void;
   /** Ends its requests and its pauses, so that a stopped task notices. It can be used again. */

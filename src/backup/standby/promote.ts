@@ -33,6 +33,7 @@ const SURVEY_MS = 3000;
 /** The node has taken the connection. */
 const IS_SLOW = /no answer (within|to the login)/;
 const POLL_MS = 20;
+const CONVERSION_POLL_MS = 200;
 
 export interface Promoted {
   readonly plan: Plan;
@@ -76,7 +77,7 @@ export function* cancelPromotion(options: PromoteOptions): Steps<void> {
 
 /** Finds all nodes, in the order of their ids. */
 function* survey(options: PromoteOptions, links: PromotionLink[]): Steps<Surveyed[]> {
-  const { without, waitMs } = options;
+  const { without, waitMs, clock } = options;
   function* visit(address: Address): Steps<Surveyed> {
     const [quick, link] = [SURVEY_MS, waitMs].map((ms) => new PromotionLink([address], options, ms));
     links.push(quick, link);
@@ -90,15 +91,29 @@ function* survey(options: PromoteOptions, links: PromotionLink[]): Steps<Surveye
     options.onProgress(`waiting for ${link.name}, which runs and is slow to answer`);
     return { address, link, state: yield* link.ask({ type: 'state' }, waitMs) };
   }
+  /** A retired node becomes a standby by itself. */
+  function* visitStandby(address: Address): Steps<Surveyed> {
+    let node = yield* visit(address);
+    if (isBecomingStandby(node)) options.onProgress(`waiting for ${node.link.name} to become a standby`);
+    for (const endMs = clock.monotonicMs() + waitMs; isBecomingStandby(node);) {
+      if (clock.monotonicMs() >= endMs)
+        throw refused(
+          `${node.link.name} is not a standby: it has retired, and has no copy of its successor yet. Its log says why`,
+        );
+      yield (done) => clock.after(CONVERSION_POLL_MS, () => done(null));
+      node = { ...node, state: yield* node.link.ask({ type: 'state' }, waitMs) };
+    }
+    return node;
+  }
   const isWanted = (address: Address): boolean => !without.some((one) => isSameAddress(one, address));
-  const named = yield* inParallel(options, options.nodes.filter(isWanted), visit);
+  const named = yield* inParallel(options, options.nodes.filter(isWanted), visitStandby);
   if (named.length === 0) throw refused('--without leaves no node');
   const listed = named.flatMap(({ state }) =>
     state.role === 'standby' ? state.peers : (state.promotion?.plan.members ?? []),
   );
   const own = named.map(({ state }) => state.address);
   const missing = addressesIn([...new Set(listed)].filter((one) => !own.includes(one))).filter(isWanted);
-  const nodes = [...named, ...(yield* inParallel(options, missing, visit))];
+  const nodes = [...named, ...(yield* inParallel(options, missing, visitStandby))];
   const addresses = nodes.map(({ state }) => state.address);
   if (nodes.length > 1 && (addresses.includes(null) || new Set(addresses).size < nodes.length))
     throw refused('--node must name one standalone server, or different nodes of one standby');
@@ -255,4 +270,8 @@ function successorOf(nodes: readonly Surveyed<StandbyState>[], { announced = [] 
 
 function isStandby(node: Surveyed): node is Surveyed<StandbyState> {
   return node.state.role === 'standby';
+}
+
+function isBecomingStandby({ state }: Surveyed): boolean {
+  return state.role === 'primary' && state.retirement?.isServing === true;
 }

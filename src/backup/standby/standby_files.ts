@@ -3,6 +3,7 @@
  *
  * - `standby/STAGE`: how far a promotion has come. The directory is a standby's exactly while this file exists;
  * - `standby/ID`: tells this standby from any other at its address;
+ * - `standby/FORMER`: the node was a primary, and has become a standby by itself (`former_primary.ts`);
  * - `standby/LOCKOUT`: see `lockout.ts`;
  * - `standby/copy`: the follower's;
  * - `standby/front`: those of the node that serves the copy;
@@ -13,11 +14,13 @@
  */
 
 import { DiskError, EnvelopeError } from '../../base/errors.ts';
+import type { Retirement } from '../../base/retirement.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
 import { readCheckedFile, replaceCheckedFile } from '../../directory/checked_file.ts';
 import { linkOrCopy } from '../../directory/file_copy.ts';
 import {
   DIRECTORIES,
+  FORMER_FILE,
   PROMOTED_FILE,
   parentOf,
   RETIRED_FILE,
@@ -30,12 +33,14 @@ import {
 import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import { DiscoveryFiles } from '../../server/discovery/discovery_files.ts';
+import { type NodeOptions, secretsOf } from '../../server/options/node_options.ts';
 import { withFile } from '../../tools/inspect/read_around.ts';
 import type { Plan } from '../../wire/backup/promotion.ts';
 import { removeInSteps } from '../follower/copy.ts';
 
 const VERSION = 1;
 const ID_FILE = 'ID';
+const ID_BYTES = 12;
 const SET_ASIDE = 'set-aside-';
 
 export type Stage =
@@ -49,6 +54,13 @@ export interface StandbySettings {
   readonly source: string;
   /** A word that gives up the node's data, once. Empty without `--set-aside`. */
   readonly setAside: string;
+}
+
+export interface FormerPrimary {
+  readonly retirement: Retirement;
+  /** The node's own address, and those of all members. */
+  readonly address: string;
+  readonly peers: readonly string[];
 }
 
 export class StandbyFiles {
@@ -87,10 +99,20 @@ export class StandbyFiles {
     return readCheckedFile<{ id: string }>(this.#disk, `${this.#own}/${ID_FILE}`, VERSION).id;
   }
 
-  /** Call it before the first stage. */
-  *writeId(id: string): Steps<void> {
-    this.#disk.makeDirectory(this.#own);
-    yield* replaceCheckedFile(this.#disk, `${this.#own}/${ID_FILE}`, VERSION, { id });
+  readFormer(): FormerPrimary | null {
+    return this.#read(`${this.#own}/${FORMER_FILE}`);
+  }
+
+  /** Makes the directory a standby's. Its node's data are deleted from then on. */
+  *begin(options: Pick<NodeOptions, 'secrets'>, former?: FormerPrimary): Steps<Stage> {
+    const [disk, stage] = [this.#disk, { name: 'clearing' } as const];
+    disk.makeDirectory(this.#own);
+    yield* replaceCheckedFile(disk, `${this.#own}/${ID_FILE}`, VERSION, {
+      id: secretsOf(options).random(ID_BYTES),
+    });
+    if (former !== undefined) yield* replaceCheckedFile(disk, `${this.#own}/${FORMER_FILE}`, VERSION, former);
+    yield* this.writeStage(stage);
+    return stage;
   }
 
   /** Clearing leaves `tables` if it is a mount point or a link. @throws EnvelopeError `REFUSED` if `install` would copy into it. */

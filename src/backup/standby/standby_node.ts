@@ -13,6 +13,7 @@ import { isSameStored, storedAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import { DiskError, EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
+import type { Retirement } from '../../base/retirement.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Address } from '../../io/network.ts';
 import { resultOf, runSteps, type Steps } from '../../io/steps.ts';
@@ -41,7 +42,6 @@ import { Preparation } from './preparation.ts';
 import { addressesIn } from './promotion_parts.ts';
 import { type Stage, StandbyFiles, type StandbySettings } from './standby_files.ts';
 
-const ID_BYTES = 12;
 const RETRY_MS = 2000;
 const REPORT_MS = 1000;
 const REQUESTS_MAX = 64;
@@ -67,6 +67,8 @@ export interface StandbyNodeOptions {
   readonly compressions: readonly Compression[];
   /** See `StandbySettings`. */
   readonly setAside: string;
+  /** With it, the node sends its clients on like a retired one, and only keeps a copy. */
+  readonly retirement?: Retirement | undefined;
   /** Deletes a member's files from the directory. */
   readonly clear: () => void;
   /** Stopping that node ends the standby. */
@@ -146,10 +148,7 @@ function* becomeStandby(
     sometimes('a node sets its data aside');
     logger.log('warn', 'data-set-aside', { directory: yield* files.setAside() });
   }
-  const stage = { name: 'clearing' } as const;
-  yield* files.writeId(secretsOf(options.front).random(ID_BYTES));
-  yield* files.writeStage(stage);
-  return stage;
+  return yield* files.begin(options.front);
 }
 
 /** An empty node beside members has lost its disk since their promotion, or is new to their cluster. */
@@ -256,7 +255,7 @@ class StandbyNode {
 
   /** Its own store has only sessions, which need not outlive the process. */
   *#openFront(): Steps<Node> {
-    const { front, onFailure } = this.#options;
+    const { front, retirement, onFailure } = this.#options;
     const directory = this.#files.front;
     yield* removeInSteps(front.disk, directory);
     front.disk.makeDirectory(directory);
@@ -265,10 +264,16 @@ class StandbyNode {
       status: () => this.#status(),
       nodes: this.#nodes,
       answer: this.#answer,
+      retirement,
       isFollowingAs: (digest: string) => this.#stage.name === 'following' && digest === this.#digest,
     };
     // A sentinel would name the standby as a master.
-    const own = { id: 1, members: [front.address ?? front.listen], login: undefined, sentinelPort: 0 };
+    const own = {
+      id: 1,
+      members: [front.address ?? front.listen],
+      login: undefined,
+      ...(!retirement && { sentinelPort: 0 }),
+    };
     return yield* resultOf<Node>(
       (done) => Node.open({ ...front, ...own, directory, standby, onFailure }, done),
       (opened) => opened.stop(() => {}),
@@ -432,7 +437,7 @@ function needsRestart(error: Error): boolean {
 }
 
 /** The replay divides one budget for memtables among its stores, unless the operator wants smaller ones. */
-function tuningOf({ store = {} }: StandbyNodeOptions['front']): ReplayOptions['tuning'] {
+export function tuningOf({ store = {} }: Pick<NodeOptions, 'store'>): ReplayOptions['tuning'] {
   const { memtableBytes = DEFAULTS.memtableBytes, reclaimAfterMs = DEFAULTS.reclaimAfterMs, ...rest } = store;
   return {
     ...rest,

@@ -64,7 +64,7 @@ export class Shards implements ShardContext {
   /** On a standby it has the keys, and the first group only the node's own sessions. Null on any other node. */
   readonly standby: Standby | null;
   /** Set once any replica on this node has retired, or a standby has proved its promotion. The node then serves no data. */
-  retirement: Retirement | null = null;
+  retirement: Retirement | null;
   onRetirement: () => void = () => {};
   /** The addresses of the standbys' nodes that may take this cluster's place. Clients try them when no member answers. */
   standbys: readonly string[] = [];
@@ -84,6 +84,7 @@ export class Shards implements ShardContext {
     const { options } = shared;
     this.#parts = parts;
     this.fence = parts.shared.fence;
+    this.retirement = parts.shared.options.standby?.retirement ?? null;
     this.options = options;
     this.peers = shared.peers;
     this.first = shared.first();

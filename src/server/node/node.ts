@@ -9,6 +9,7 @@
 import { formatAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import { type Outcome, toError } from '../../base/errors.ts';
+import type { Retirement } from '../../base/retirement.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import type { Timer } from '../../io/clock.ts';
 import type { GroupId } from '../../log/entry.ts';
@@ -44,6 +45,7 @@ import { assertNoEarlierCluster } from '../discovery/earlier_cluster.ts';
 import { Introduction } from '../discovery/introduction.ts';
 import { COMMAND_TABLE } from '../features/command_table.ts';
 import { CURSORS } from '../features/cursors/index.ts';
+import { PROMOTION } from '../features/promotion/index.ts';
 import { PUBSUB } from '../features/pubsub/index.ts';
 import { RunningFeatures } from '../features/running_features.ts';
 import { USERS } from '../features/users/index.ts';
@@ -84,6 +86,7 @@ export class Node {
   readonly diskMonitor: DiskMonitor;
   /** Called when the node stops serving, in order or after a failure. */
   onStopped: () => void = () => {};
+  #onReplaced: ((retirement: Retirement) => void) | null = null;
   readonly #options: NodeOptions;
   readonly #commands: Commands;
   readonly #log: Log;
@@ -241,7 +244,10 @@ export class Node {
       onFailure,
     });
     this.#followSystemValues(users);
-    shards.onRetirement = () => events.retirement();
+    shards.onRetirement = () => {
+      events.retirement();
+      this.#tellReplaced();
+    };
     shards.onStandbys = () => events.standbys();
     if (shards.standby !== null) {
       shards.standby.onMoment = (early) => events.moment(early);
@@ -291,6 +297,24 @@ export class Node {
       { commands: this.#commands, shards: this.#shards, ...this.#features.stateOf(USERS) },
       (reply) => done(reply.type === 'error' ? new Error(reply.text) : null),
     );
+  }
+
+  /** Calls `done` once, when a standby serves in the place of this node's cluster. */
+  whenReplaced(done: (retirement: Retirement) => void): void {
+    this.#onReplaced = done;
+    this.#tellReplaced();
+  }
+
+  #tellReplaced(): void {
+    const [{ retirement }, done] = [this.#shards, this.#onReplaced];
+    if (retirement?.isServing !== true || done === null) return;
+    this.#onReplaced = null;
+    done(retirement);
+  }
+
+  /** Whether a follower or a backup may still need the log of this retired node. */
+  get hasFollowers(): boolean {
+    return this.#features.stateOf(PROMOTION).last.remain;
   }
 
   /** The node has stopped or is shutting down. */

@@ -2,12 +2,15 @@
 
 import type { Outcome } from '../../base/errors.ts';
 import type { StandbyNodes } from '../../base/standby_nodes.ts';
+import type { Retirement } from '../../base/retirement.ts';
 import type { PromotionRequest } from '../../wire/backup/promotion.ts';
 
 export interface StandbyOptions {
   status(): StandbyStatus;
   /** Without it, the standby has only this node. */
   readonly nodes?: StandbyNodes;
+  /** Set if the node was a primary, and still sends its clients to the successor. */
+  readonly retirement?: Retirement | undefined;
   /** Whether it follows, and has the id of that digest. See `wire/backup/succession.ts`. */
   isFollowingAs?(digest: string): boolean;
   /** Takes a request of `envelopedb promote`. Without it, the standby cannot be promoted. */

@@ -61,7 +61,8 @@ export interface Ancestor extends Pick<Plan, 'history' | 'timeMs' | 'ids'> {
 /** The nearest comes first. */
 export function ancestorsOf(promotion: Promotion | null): Ancestor[] {
   if (promotion === null) return [];
-  const { history, timeMs, ids, retired, primary: addresses = [] } = promotion.plan;
+  const { history, timeMs, ids, retired, primary } = promotion.plan;
+  const addresses = primary === undefined ? [] : [...new Set([...primary, ...(retired ?? [])])];
   const all = [
     { history, timeMs, ids, isPlanned: retired !== null, addresses },
     ...(promotion.earlier ?? []),

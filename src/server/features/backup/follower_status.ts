@@ -123,8 +123,8 @@ export class FollowerStatus {
     return transferReply(this.#parts.shards.options, { isStored });
   }
 
-  silentMsOf(standby: string): number {
-    const atMs = this.#reports.get(idOf({ use: 'standby', name: standby }))?.atMs ?? Number.NEGATIVE_INFINITY;
+  silentMsOf(follower: Named): number {
+    const atMs = this.#reports.get(idOf(follower))?.atMs ?? Number.NEGATIVE_INFINITY;
     return this.#parts.shards.options.clock.monotonicMs() - atMs;
   }
 

@@ -52,6 +52,8 @@ interface MarkedReplica extends MarkedEntry {
 }
 
 export class HistorySource {
+  /** When a follower or a backup has last asked for a cut or the log, on the monotonic clock. */
+  askedAtMs = Number.NEGATIVE_INFINITY;
   readonly #shards: Shards;
   /** What each connection's last MARK has answered. */
   readonly #marks = new Map<ClientState, readonly MarkedEntry[]>();
@@ -83,6 +85,7 @@ export class HistorySource {
     const { options, first } = this.#shards;
     const delayMs = integerIn(word, 0, COMMIT_DELAY_MS_MAX);
     if (delayMs === null) return errorReply(`a delay lasts 0 to ${COMMIT_DELAY_MS_MAX} milliseconds`);
+    this.askedAtMs = options.clock.monotonicMs();
     const led = this.markLed(delayMs);
     this.#marks.set(client, led);
     const history = this.#history();
@@ -159,6 +162,7 @@ export class HistorySource {
     if (refusal !== null) return refusal;
     const [group, from, to] = numbers.map((word) => integerIn(word, 0, Number.MAX_SAFE_INTEGER));
     if (group === null || from === null || to === null) return errorReply('groups and indices are numbers');
+    this.askedAtMs = this.#shards.options.clock.monotonicMs();
     const hosted = this.groupOf(group);
     try {
       return transferReply(

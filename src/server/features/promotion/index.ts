@@ -17,6 +17,7 @@ import { secretsOf } from '../../options/node_options.ts';
 import { BACKUP } from '../backup/index.ts';
 import { BLOCKING } from '../blocking/index.ts';
 import { feature } from '../feature.ts';
+import { LastFollowers } from './last_followers.ts';
 import { Primary } from './primary.ts';
 import { StandbyWatch } from './standby_watch.ts';
 import { Successor } from './successor.ts';
@@ -29,11 +30,12 @@ const FORBIDDEN = codedReply(
 export const PROMOTION = feature({
   needs: ['options', 'shards', 'clients', 'bus', 'peers'],
   uses: [BLOCKING, BACKUP],
-  start({ shards, bus, peers, followers, backups }) {
+  start({ shards, bus, peers, followers, backups, history, status }) {
     const primary = new Primary(shards);
     const watch = new StandbyWatch({ shards, bus, peers, primary, followers });
     backups.hearsSuccessor = () => watch.hearsSuccessor;
-    return { primary, watch, successor: new Successor(shards) };
+    const last = new LastFollowers({ shards, history, followers, status });
+    return { primary, watch, last, successor: new Successor(shards) };
   },
   commands: {
     STANDBY: {
@@ -93,7 +95,8 @@ export const PROMOTION = feature({
         watch.review();
         successor.review();
       }),
-    retirement({ blocked, clients, watch }) {
+    retirement({ shards, blocked, clients, watch, last }) {
+      if (shards.retirement?.isServing === true) last.begin();
       watch.onRetirement();
       blocked.onRetired();
       for (const client of clients.listed) if (awaitsNews(client)) clients.kill(client);

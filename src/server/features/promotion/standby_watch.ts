@@ -197,7 +197,10 @@ export class StandbyWatch {
     const { shards, followers } = this.#parts;
     return new RepeatedQuestion(shards.options, {
       address,
-      words: () => (name !== null && followers.silentMsOf(name) < SILENT_MS ? null : ['ASK', ...digests]),
+      words: () =>
+        name !== null && followers.silentMsOf({ use: 'standby', name }) < SILENT_MS
+          ? null
+          : ['ASK', ...digests],
       onAnswer: (answer) => {
         if (answer === SuccessionAnswer.Following) this.#awaitNoMore(name ?? '');
         else if (answer !== null) this.onTold(answer.split(' '));

@@ -270,10 +270,9 @@ export class Conversation {
     const denial = client.rights.check(command, used);
     if (denial === null) {
       const { standby, retirement } = this.parts.shards;
-      if (standby !== null) return refusalOnStandby(standby, command, client);
-      return retirement === null || (this.isQueueing && command.verb !== 'exec')
-        ? null
-        : refusalWhenRetired(retirement, command, client);
+      if (retirement === null) return standby && refusalOnStandby(standby, command, client);
+      if (this.isQueueing && command.verb !== 'exec') return null;
+      return refusalWhenRetired(retirement, command, client, standby);
     }
     this.parts.refusals.onClient(client, {
       ...denial,

@@ -7,13 +7,18 @@ import type { ClientCommand } from '../../../protocol/command.ts';
 import type { Reply } from '../../../protocol/reply.ts';
 import { isSentinelChannel } from '../../../protocol/sentinel_command.ts';
 import type { ClientState } from '../../clients/client_state.ts';
+import type { Standby } from '../../cluster/standby/standby.ts';
+import { refusalOnStandby } from './standby_refusals.ts';
 
+/** @param standby Set once the node keeps a copy of the successor. */
 export function refusalWhenRetired(
   retirement: Retirement,
   command: ClientCommand,
   client: ClientState,
+  standby: Standby | null,
 ): Reply | null {
-  if (isServed(command)) return null;
+  if (isForSentinels(command)) return null;
+  if (isServed(command)) return standby && refusalOnStandby(standby, command, client);
   if (retirement.isServing && 'request' in command && (client.followsMoved || client.share !== null)) {
     const footprint = footprintOf(command.request);
     if (footprint !== 'all' && footprint.length > 0)
@@ -22,11 +27,17 @@ export function refusalWhenRetired(
   return { type: 'error', text: retiredMessage(retirement) };
 }
 
+function isForSentinels(command: ClientCommand): boolean {
+  if (command.verb !== 'task' && command.verb !== 'node') return false;
+  return command.name === 'subscribe'
+    ? command.args.every(isSentinelChannel)
+    : /^sentinel\b/.test(command.name);
+}
+
 /** A numbered write may be a repeat, and then gets its stored answer. */
 function isServed(command: ClientCommand): boolean {
   if ('request' in command) return /^(session|member)-/.test(command.request.type);
   if (command.verb === 'exec') return command.once !== null;
   if (command.verb !== 'task' && command.verb !== 'node') return command.verb !== 'publish';
-  if (command.name === 'subscribe') return command.args.every(isSentinelChannel);
-  return !/^([ps]subscribe|client\|tracking|cluster(\|.*)?)$/.test(command.name);
+  return !/^([ps]?subscribe|client\|tracking|cluster(\|.*)?)$/.test(command.name);
 }
