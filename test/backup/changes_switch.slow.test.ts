@@ -36,6 +36,8 @@ describe('a change stream', () => {
     standby.promote();
     standby.client().pipeline(`INCR ${A}`, `INCR ${A}`, `DEL ${B}`, 'FLUSH');
     rig.run(30_000);
+    // Others take all places for backups.
+    for (let at = 0; at < 12; at++) standby.client(at % 3).raw.ask('BACKUP KEEP - 1\r\n');
     expect(
       (changes.start().take() as KeyEvent[])
         .filter(({ cause }) => cause !== 'snapshot')

@@ -1,5 +1,5 @@
 /** One database in two regions, in real processes: all that follows it goes on by itself through switches and a disaster. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
@@ -82,7 +82,7 @@ it('loses no write, event or message in a switch and back, and ends equal after 
       const [from, to, beganAtMs] = [transfers % 8, (3 * transfers + 1) % 8, performance.now()];
       await application.multi().decr(ACCOUNTS[from]).incr(ACCOUNTS[to]).incr('transfers').exec();
       await application.publish('news', `${transfers + 1}`);
-      await driver.set('by driver', `${transfers + 1}`);
+      await driver.bucket().put('by driver', `${transfers + 1}`);
       longestMs = Math.max(longestMs, performance.now() - beganAtMs);
       transfers++;
     }
@@ -115,12 +115,12 @@ it('loses no write, event or message in a switch and back, and ends equal after 
   longestMs = 0;
   expect(await promote(west)).toContain('no write is lost');
   await allFollow(west, second);
-  expect(await ask(east, 'GET', 'transfers')).toMatch(/has retired in favour of/);
   // It stays the standby that it has become over a restart with its old settings.
   await until('a former primary', async () => (await east.info(east.ports[1]))?.has('standby_source'));
   await east.end(east.ports[1], 'SIGKILL');
   east.start(east.ports[1]);
   await east.allAnswer();
+  await until('a refusal', async () => /has retired in favour of/.test(await ask(east, 'GET', 'transfers')));
   expect(await promote(east)).toContain('no write is lost');
   await allFollow(east, west, second);
   isOpen = false;
@@ -141,7 +141,7 @@ it('loses no write, event or message in a switch and back, and ends equal after 
   for (const port of west.ports) west.thaw(port);
   expect(await promote(west, '--primary-is-lost')).toContain('takes writes');
   expect(await application.incr('transfers')).toBe(transfers + 1);
-  await driver.set('by driver', 'after the disaster');
+  await driver.bucket().put('by driver', 'after the disaster');
   await until('the stream', () => events().some(({ after }) => after === 'after the disaster'));
   const target = new Map(events().map(({ key, after }) => [key, after ?? '']));
   for (const [key, value] of target) expect(await ask(west, 'GET', key), key).toBe(value);
@@ -158,9 +158,13 @@ it('loses no write, event or message in a switch and back, and ends equal after 
   });
   await until('a former primary', async () => (await east.info(east.ports[0]))?.has('standby_source'));
   const kept = `${east.directory}/node-${east.ports[0]}/set-aside-1`;
-  expect(await east.run('unfollowed', kept, '--node', addressOf(west), '--values', ...login)).toContain(
-    'lost value',
-  );
+  const values = `${east.directory}/values`;
+  await east.run('unfollowed', kept, '--node', addressOf(west), '--values', values, ...login);
+  expect(
+    readdirSync(values)
+      .map((name) => readFileSync(`${values}/${name}`))
+      .join(),
+  ).toContain('lost value');
 
   await until('a backup', async () => Number((await west.info(west.ports[0]))?.get('backup_age_ms')) < 1500);
   moments.push({ at: new Date().toISOString(), least: transfers + 1, most: transfers + 1 });

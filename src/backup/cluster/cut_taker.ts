@@ -208,6 +208,11 @@ export class CutTaker {
     );
   }
 
+  /** The nodes that have answered the last MARK. */
+  get answering(): Address[] {
+    return this.#answered(this.#all).map(({ link }) => link.address);
+  }
+
   /** The clock that names the moments. */
   wallMs(): number {
     const aheadMs = this.clockAheadMs;

@@ -4,7 +4,7 @@
  */
 
 import { type Address, formatAddress } from '../../base/address.ts';
-import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
+import { CorruptionError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { GroupId } from '../../log/entry.ts';
@@ -62,19 +62,15 @@ export class HeldTables {
     return held;
   }
 
-  /** The tables with which a promoted cluster began. Null unless its nodes still have those of all groups. */
+  /** The tables with which a promoted cluster began. Null unless the nodes that answer still have those of all groups. */
   *holdOrigin(history: string): Steps<HeldGroup[] | null> {
     const { cuts, links, clock } = this.#parts;
-    const nodes = cuts.addresses.map((address) => links.to(address)).sort((a, b) => a.failures - b.failures);
+    const nodes = cuts.answering.map((address) => links.to(address)).sort((a, b) => a.failures - b.failures);
     const held = new Map<GroupId, HeldGroup>();
     const sorted = (): HeldGroup[] => [...held.values()].sort((a, b) => a.group - b.group);
     for (const link of nodes) {
-      try {
-        for (const kept of yield* link.ask<KeptGroup[]>('ORIGIN', history))
-          held.getOrInsert(kept.group, { ...kept, link });
-      } catch (error) {
-        if (!(error instanceof EnvelopeError)) throw error;
-      }
+      for (const kept of yield* link.ask<KeptGroup[]>('ORIGIN', history))
+        held.getOrInsert(kept.group, { ...kept, link });
       if (!coversAllSlots(sorted())) continue;
       this.#holders = [...new Set(held.values().map((one) => one.link))];
       this.#renewedAtMs = clock.monotonicMs();

@@ -33,6 +33,8 @@ import { transferReply } from './transfer_reply.ts';
 
 /** The most backups open at once. Each one keeps tables on disk that compaction has already replaced. */
 const BACKUPS_MAX = 4;
+/** All followers come for the origin at once, and hold the same tables. */
+const WITH_ORIGIN_MAX = 64;
 const IDLE_MS = 120_000;
 
 const UNSOUND = failureReply('unavailable', 'this node is being repaired: back up another one');
@@ -110,7 +112,7 @@ export class BackupSource {
         sound.map(({ group, held, end }) => this.#offer(group, held, end)),
       );
     };
-    return this.#admit(client) ?? this.#guarded(client, keep);
+    return this.#admit(client, WITH_ORIGIN_MAX) ?? this.#guarded(client, keep);
   }
 
   /** Keeps the tables of a connection that has nothing to read just now. */
@@ -156,10 +158,10 @@ export class BackupSource {
   }
 
   /** Opens a backup on the connection unless one is open. Returns why it cannot, or null. */
-  #admit(client: ClientState): Reply | null {
+  #admit(client: ClientState, readersMax = BACKUPS_MAX): Reply | null {
     if (this.hearsSuccessor()) return RETIRED;
     if (this.#readers.has(client)) return null;
-    if (this.#readers.size >= BACKUPS_MAX) return TOO_MANY;
+    if (this.#readers.size >= readersMax) return TOO_MANY;
     this.#readers.set(client, { backups: new Map(), idle: null });
     return null;
   }
