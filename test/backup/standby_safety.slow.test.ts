@@ -132,6 +132,17 @@ describe('a retired primary', () => {
       expect(node?.readiness()).toEqual({ isReady: false, text: 'retired' });
   });
 
+  it('leaves a scan that begins again at the successor', () => {
+    const rig = primary(1, 1);
+    rig.client().ask('MSET long-key-1 x long-key-2 x long-key-3 x');
+    const standby = new StandbyRig(rig, 'server').startAll().catchUp();
+    const [cursor] = rig.client().ask('SCAN 0 COUNT 3');
+    standby.promote();
+    expect(standby.client().ask(`SCAN ${cursor}`)).toEqual(standby.client().ask('SCAN 0'));
+    rig.run(600_000);
+    expect(standby.client().ask(`SCAN ${cursor}`)).toMatch(/is not known here/);
+  });
+
   it('gives no base to its old users while the successor runs', () => {
     const rig = primary();
     const standby = new StandbyRig(rig, 'server').startAll().catchUp();

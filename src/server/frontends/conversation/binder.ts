@@ -10,8 +10,12 @@ import { unknownCursor } from '../../../protocol/scan_cursor.ts';
 import { takeCursors, withCursors } from '../../../script/script_cursors.ts';
 import { textOf } from '../../../script/values.ts';
 import type { ClientState } from '../../clients/client_state.ts';
+import { readPromotion } from '../../cluster/system_keys.ts';
 import { reportsRevision } from '../../connection/command_class.ts';
 import type { FrontendParts } from './frontend_parts.ts';
+
+/** After that, an unknown cursor is an error again: a scan whose cursors are evicted would never end otherwise. */
+const OLD_CURSORS_MS = 10 * 60_000;
 
 type Asking = Extract<ClientCommand, { request: unknown }>;
 
@@ -47,7 +51,10 @@ export function bind(parts: FrontendParts, client: ClientState, command: Asking)
   switch (command.verb) {
     case 'scan-on': {
       const from = cursors.find(command.cursor, client.userName);
-      return from === null ? errorReply(unknownCursor(command.cursor)) : { ...command.request, from };
+      if (from !== null) return { ...command.request, from };
+      // The predecessor's cursors are lost. A SCAN may repeat keys, so it begins again.
+      const beginsAgain = command.resume === undefined && isJustPromoted(shards);
+      return beginsAgain ? command.request : errorReply(unknownCursor(command.cursor));
     }
     case 'evalsha': {
       const source = scripts.find(command.request.source);
@@ -62,6 +69,11 @@ export function bind(parts: FrontendParts, client: ClientState, command: Asking)
     default:
       return withSeeds(command.request, shards.options.random);
   }
+}
+
+function isJustPromoted(shards: FrontendParts['shards']): boolean {
+  const { heldAtMs = Number.NEGATIVE_INFINITY } = readPromotion(shards)?.plan ?? {};
+  return shards.options.clock.wallMs() < heldAtMs + OLD_CURSORS_MS;
 }
 
 /** The caller has confirmed this node's copy of the functions. */
