@@ -5,7 +5,6 @@
 
 import { mkdirSync, rmSync } from 'node:fs';
 import { hostname, machine, release, totalmem, type } from 'node:os';
-import type { FormerPrimary } from '../backup/standby/standby_files.ts';
 import { formatAddress, isSameAddress, parseAddress, parseHost, storedAddress } from '../base/address.ts';
 import { setDefectReporter } from '../base/defects.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
@@ -37,6 +36,7 @@ import { Node, type NodeOptions } from '../server/node/node.ts';
 import { leastBudget, MEMORY_BYTES } from '../server/options/memory_plan.ts';
 import { CONNECTIONS_MAX } from '../server/options/node_options.ts';
 import type { NodeLogin, SecurityOptions } from '../server/options/security.ts';
+import type { FormerPrimary } from '../standby/node/standby_files.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
 import type { Values } from './args.ts';
 import { clearDirectory } from './clear_directory.ts';
@@ -190,7 +190,7 @@ async function run(host: Host, start: HostOptions): Promise<Node> {
 /** Returns the first node that this process runs: the standby's front, or the member that it has become. */
 async function standBy(host: Host, { self, peers, former }: StandingBy): Promise<Node> {
   const { directory, flags = {}, logger, admin } = host;
-  const { runStandbyNode } = await import('../backup/standby/standby_node.ts');
+  const { runStandbyNode } = await import('../standby/node/standby_node.ts');
   const { standbySourceOf } = await import('./standby_source.ts');
   const listen = host.listen ?? self;
   const name = standbyNameOf(host, self);
@@ -263,7 +263,7 @@ async function followSuccessorOf(
   retirement: Retirement,
 ): Promise<void> {
   const { flags = {}, logger, admin } = host;
-  const { followSuccessor } = await import('../backup/standby/former_primary.ts');
+  const { followSuccessor } = await import('../standby/node/former_primary.ts');
   const { standbySourceOf } = await import('./standby_source.ts');
   const name = standbyNameOf(host, own);
   followSuccessor(node, retirement, {

@@ -1,12 +1,12 @@
 /** `envelopedb promote`. */
 
-import { cancelPromotion, promote } from '../backup/standby/promote.ts';
 import { type Address, describeStored, parseAddresses } from '../base/address.ts';
 import { seamsFor } from '../client/seams.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { NodeRandom } from '../io/node/random.ts';
 import { runToEnd } from '../io/node/run_to_end.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
+import { cancelPromotion, promote } from '../standby/promotion/promote.ts';
 import { UsageError, type Values } from './args.ts';
 import { given } from './given.ts';
 import { localTime } from './moment_time.ts';

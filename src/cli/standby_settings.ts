@@ -2,7 +2,6 @@
 
 import { rmSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
-import type { FormerPrimary, StandbySettings } from '../backup/standby/standby_files.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { FORMER_FILE, PROMOTED_FILE, STAGE_FILE, STANDBY_DIRECTORY } from '../directory/paths.ts';
@@ -11,6 +10,7 @@ import type { Network } from '../io/network.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 import { NodeNetwork } from '../io/node/network.ts';
 import { runToEnd } from '../io/node/run_to_end.ts';
+import type { FormerPrimary, StandbySettings } from '../standby/node/standby_files.ts';
 import { UsageError, type Values } from './args.ts';
 import { bytes, type OptionSpec, textOption } from './options.ts';
 import { accessOf } from './security_flags.ts';
@@ -88,7 +88,7 @@ export function assertNoStandby(disk: Pick<Disk, 'exists'>, directory: string): 
 export async function formerPrimaryIn(disk: Disk, directory: string): Promise<FormerPrimary | null> {
   if (![STAGE_FILE, FORMER_FILE].every((name) => disk.exists(`${directory}/${STANDBY_DIRECTORY}/${name}`)))
     return null;
-  const { StandbyFiles } = await import('../backup/standby/standby_files.ts');
+  const { StandbyFiles } = await import('../standby/node/standby_files.ts');
   return new StandbyFiles(disk, directory).readFormer();
 }
 
@@ -102,7 +102,7 @@ export function standbySettingsOf(flags: Values): StandbySettings {
 
 /** For `--join`. The settings must not act at a later start without it, when the node is a member. */
 export async function overrideStandby(disk: Disk, directory: string, flags: Values): Promise<void> {
-  const { StandbyFiles } = await import('../backup/standby/standby_files.ts');
+  const { StandbyFiles } = await import('../standby/node/standby_files.ts');
   await runToEnd(new StandbyFiles(disk, directory).writePromoted(standbySettingsOf(flags)));
 }
 

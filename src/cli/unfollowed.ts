@@ -1,8 +1,6 @@
 /** `envelopedb unfollowed`. */
 
 import { join } from 'node:path';
-import { PromotionLink } from '../backup/standby/promotion_link.ts';
-import { listUnfollowed, type Unfollowed, type ValueReceiver } from '../backup/standby/unfollowed.ts';
 import { parseAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { seamsFor } from '../client/seams.ts';
@@ -14,6 +12,8 @@ import { lockToRead } from '../io/node/directory_lock.ts';
 import { runToEnd } from '../io/node/run_to_end.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
 import type { Steps } from '../io/steps.ts';
+import { PromotionLink } from '../standby/promotion/promotion_link.ts';
+import { listUnfollowed, type Unfollowed, type ValueReceiver } from '../standby/promotion/unfollowed.ts';
 import type { Values } from './args.ts';
 import { NOT_ALL_COPIED } from './exit_status.ts';
 import { given } from './given.ts';

@@ -14,7 +14,7 @@ export const MOMENT_FILE = 'MOMENT';
 export const INCOMPLETE = 'INCOMPLETE-COPY';
 /** In the directory of a retired node whose successor serves. The node writes it again at each start, so copies leave it out. */
 export const RETIRED_FILE = 'retired';
-/** All files of a standby lie in this directory, until it is promoted. See `backup/standby/standby_files.ts`. */
+/** All files of a standby lie in this directory, until it is promoted. See `standby/node/standby_files.ts`. */
 export const STANDBY_DIRECTORY = 'standby';
 export const STAGE_FILE = 'STAGE';
 export const FORMER_FILE = 'FORMER';

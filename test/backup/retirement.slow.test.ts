@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { PromotionLink } from '../../src/backup/standby/promotion_link.ts';
+import { PromotionLink } from '../../src/standby/promotion/promotion_link.ts';
 import { keyIn, ShardRig } from '../shards/rig.ts';
 import { QUIET, runTool, toolMachine } from '../shards/tool_rig.ts';
 import { HistoryRig } from './history_rig.ts';

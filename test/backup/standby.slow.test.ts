@@ -1,10 +1,10 @@
 import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { cancelPromotion } from '../../src/backup/standby/promote.ts';
-import { PromotionLink } from '../../src/backup/standby/promotion_link.ts';
-import { listUnfollowed } from '../../src/backup/standby/unfollowed.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { removeTree } from '../../src/directory/paths.ts';
+import { cancelPromotion } from '../../src/standby/promotion/promote.ts';
+import { PromotionLink } from '../../src/standby/promotion/promotion_link.ts';
+import { listUnfollowed } from '../../src/standby/promotion/unfollowed.ts';
 import { formatJson } from '../../src/tools/exchange/json_format.ts';
 import { readWrites } from '../../src/tools/exchange/read_writes.ts';
 import { ProxyRig } from '../proxy/rig.ts';

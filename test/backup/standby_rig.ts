@@ -5,15 +5,15 @@ import { SimProcess } from '../../sim/env/process.ts';
 import { SimRandom } from '../../sim/env/random.ts';
 import { simSecrets } from '../../sim/env/secrets.ts';
 import { ClusterSource } from '../../src/backup/follower/cluster_source.ts';
-import { type Promoted, promote } from '../../src/backup/standby/promote.ts';
-import type { PromoteOptions } from '../../src/backup/standby/promotion_parts.ts';
-import { runStandbyNode } from '../../src/backup/standby/standby_node.ts';
 import type { Address } from '../../src/base/address.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { removeTree, shardOfPath, storeFiles } from '../../src/directory/paths.ts';
 import type { Disk } from '../../src/io/disk.ts';
 import type { Steps } from '../../src/io/steps.ts';
 import { Node } from '../../src/server/node/node.ts';
+import { runStandbyNode } from '../../src/standby/node/standby_node.ts';
+import { type Promoted, promote } from '../../src/standby/promotion/promote.ts';
+import type { PromoteOptions } from '../../src/standby/promotion/promotion_parts.ts';
 import { ShardClient, type ShardRig, TUNING } from '../shards/rig.ts';
 import { QUIET, runTool, toolMachine } from '../shards/tool_rig.ts';
 

@@ -50,7 +50,7 @@ const TABLE = {
       process/operation_counts.alone process/pause process/rebuild process/redis_tools process/shard_bank`),
   },
   upgrade: {
-    paths: [...sources('base backup proxy wire'), ...DATA, ...STORAGE, ...CONSENSUS],
+    paths: [...sources('base backup proxy standby wire'), ...DATA, ...STORAGE, ...CONSENSUS],
     smoke: tests('process/held_upgrade.upgrade'),
     release: tests(`
       process/followed_upgrade.upgrade process/half_upgraded.upgrade process/refused_upgrades.upgrade`),
@@ -74,7 +74,7 @@ const TABLE = {
   },
   tools: {
     paths: [
-      ...sources('backup changes cli display tools'),
+      ...sources('backup changes cli display standby tools'),
       ...STORAGE,
       'docs/monitoring',
       ...pages('backups change_stream cli console deploy operations standby undo'),

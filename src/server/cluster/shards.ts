@@ -32,13 +32,14 @@ import { ShardMap } from './shards/shard_map.ts';
 import { ShardReplicas } from './shards/shard_replicas.ts';
 import { membersIn } from './shards/shard_report.ts';
 import { ShardSettings } from './shards/shard_settings.ts';
-import { Standby } from './standby/standby.ts';
+import type { MakeStandby, StandbyFront } from './standby/front.ts';
 import { Coordinators } from './transactions/coordinators.ts';
 import { type InstantScanParts, InstantScans } from './transactions/instant_scans.ts';
 import { ShardReads } from './transactions/shard_reads.ts';
 import { TwoPhaseCommit } from './transactions/two_phase_commit.ts';
 
 export interface ShardsOptions extends Pick<InstantScanParts, 'closeAnswer'> {
+  readonly makeStandby: MakeStandby | undefined;
   readonly shared: SharedParts;
   /** The node's groups and routers. Shards add theirs. */
   readonly groups: Map<GroupId, HostedGroup>;
@@ -62,7 +63,7 @@ export class Shards implements ShardContext {
   /** Admits the writes of this node's clients. */
   readonly writes: WriteAdmission;
   /** On a standby it has the keys, and the first group only the node's own sessions. Null on any other node. */
-  readonly standby: Standby | null;
+  readonly standby: StandbyFront | null;
   /** Set once any replica on this node has retired, or a standby has proved its promotion. The node then serves no data. */
   retirement: Retirement | null;
   onRetirement: () => void = () => {};
@@ -132,7 +133,7 @@ export class Shards implements ShardContext {
       closeAnswer: parts.closeAnswer,
     });
     this.standby =
-      options.standby === undefined ? null : new Standby({ shared, calls, following: options.standby });
+      (options.standby && parts.makeStandby?.({ shared, calls, following: options.standby })) ?? null;
     this.gossip = new ShardGossip(this);
     this.#upkeep = new ShardUpkeep(this);
     this.#schedule = new ReviewSchedule(this);

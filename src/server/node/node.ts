@@ -39,7 +39,7 @@ import { degradedShards, shardsWithoutLeader } from '../cluster/placement/shard_
 import { Fence } from '../cluster/routing/fence.ts';
 import type { Router } from '../cluster/routing/router.ts';
 import { Shards } from '../cluster/shards.ts';
-import type { Standby } from '../cluster/standby/standby.ts';
+import type { MakeStandby, StandbyFront } from '../cluster/standby/front.ts';
 import { WriteAdmission } from '../connection/write_admission.ts';
 import { assertNoEarlierCluster } from '../discovery/earlier_cluster.ts';
 import { Introduction } from '../discovery/introduction.ts';
@@ -110,8 +110,11 @@ export class Node {
   #shutdown: Shutdown | null = null;
   #stopped = false;
 
-  /** Recovers and starts a node. Calls `done` once the node listens. */
-  static open(given: NodeOptions, done: (outcome: Outcome<Node>) => void): void {
+  /**
+   * Recovers and starts a node. Calls `done` once the node listens.
+   * @param makeStandby It goes with the option `standby`.
+   */
+  static open(given: NodeOptions, done: (outcome: Outcome<Node>) => void, makeStandby?: MakeStandby): void {
     const fitted = fitToDisk(given);
     let residents: ResidentBudget;
     try {
@@ -140,7 +143,7 @@ export class Node {
       Keyring.open(options, term, (keyring) => {
         try {
           if (!keyring.ok) throw keyring.error;
-          const node = new Node(options, parts.value, monitor, keyring.value);
+          const node = new Node(options, parts.value, monitor, keyring.value, makeStandby);
           node.#start();
           done({ ok: true, value: node });
         } catch (error) {
@@ -158,6 +161,7 @@ export class Node {
     { log, groups }: NodeParts,
     diskMonitor: DiskMonitor,
     keyring: Keyring,
+    makeStandby: MakeStandby | undefined,
   ) {
     const vectorMemory = new VectorMemory(options);
     this.#options = options;
@@ -216,6 +220,7 @@ export class Node {
     const shards = new Shards({
       closeAnswer: (source) => this.#pieces.close(source),
       shared,
+      makeStandby,
       groups: this.#groups,
       routers: this.#routers,
     });
@@ -264,7 +269,7 @@ export class Node {
   }
 
   /** Null unless the node was opened with `standby`. */
-  get standby(): Standby | null {
+  get standby(): StandbyFront | null {
     return this.#shards.standby;
   }
 

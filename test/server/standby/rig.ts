@@ -5,9 +5,9 @@ import { simSecrets } from '../../../sim/env/secrets.ts';
 import { ClusterSource } from '../../../src/backup/follower/cluster_source.ts';
 import { silentLogger } from '../../../src/io/logger.ts';
 import type { Steps } from '../../../src/io/steps.ts';
-import { resultOf } from '../../../src/io/steps.ts';
-import type { Standby } from '../../../src/server/cluster/standby/standby.ts';
-import { Node, type NodeOptions } from '../../../src/server/node/node.ts';
+import type { Node, NodeOptions } from '../../../src/server/node/node.ts';
+import { openFront, standbyOf } from '../../../src/standby/views/open_front.ts';
+import type { Standby } from '../../../src/standby/views/standby.ts';
 import { FollowerRig } from '../../backup/follower_rig.ts';
 import { ShardClient, ShardRig } from '../../shards/rig.ts';
 import { QUIET } from '../../shards/tool_rig.ts';
@@ -45,13 +45,8 @@ export class StandbyRig extends ShardRig {
       },
       ...options,
     };
-    this.front = following.run(
-      resultOf<Node>(
-        (done) => Node.open(given, done),
-        () => {},
-      ),
-    );
-    this.standby = this.front.standby as Standby;
+    this.front = following.run(openFront(given));
+    this.standby = standbyOf(this.front);
     this.run(100);
     following.open(this.source(), { journalLimits: this.standby.journalLimits });
   }

@@ -2,7 +2,7 @@
 import type { Mutant } from '../mutant.ts';
 
 const TOOL = 'src/backup';
-const VIEWS = 'src/server/cluster/standby';
+const VIEWS = 'src/standby/views';
 
 export const FOLLOWER_MUTANTS: readonly Mutant[] = [
   {
@@ -15,7 +15,7 @@ export const FOLLOWER_MUTANTS: readonly Mutant[] = [
   {
     name: 'standby-shows-its-checkpoint',
     what: 'after a restart a standby shows older moments than it has shown',
-    file: `${TOOL}/standby/following.ts`,
+    file: 'src/standby/node/following.ts',
     find: '(CONTACT_MS);\n      yield* this.#drain(follower);',
     replace: '(CONTACT_MS);\n      yield* this.#show(follower);',
   },

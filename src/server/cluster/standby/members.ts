@@ -3,15 +3,15 @@
 import type { StandbyHealth, StandbyMember } from '../../../base/standby_nodes.ts';
 import type { NodeOptions } from '../../options/node_options.ts';
 import type { HostedGroup } from '../groups/hosted_group.ts';
-import type { Standby } from './standby.ts';
+import type { StandbyFront } from './front.ts';
 
 interface Parts {
-  readonly standby: Standby | null;
+  readonly standby: StandbyFront | null;
   readonly options: NodeOptions;
   readonly first: HostedGroup;
 }
 
-export function healthOf({ following, isLockedOut, moment }: Standby): StandbyHealth {
+export function healthOf({ following, isLockedOut, moment }: StandbyFront): StandbyHealth {
   const { lagMs, trouble } = following.status();
   const rounded = lagMs === null ? null : Math.round(lagMs);
   if (isLockedOut) return { state: 'locked-out', lagMs: rounded };

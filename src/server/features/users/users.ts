@@ -34,8 +34,8 @@ import { PROMOTION_KEY } from '../../../wire/backup/promotion.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import type { Requester } from '../../cluster/routing/router_job.ts';
 import type { Shards } from '../../cluster/shards.ts';
+import type { StandbyFront } from '../../cluster/standby/front.ts';
 import { LOADING } from '../../cluster/standby/refusals.ts';
-import type { Standby } from '../../cluster/standby/standby.ts';
 import { revisionIn, SystemValue } from '../../cluster/system_value.ts';
 import { PROOF_ADVICE } from '../../options/security.ts';
 import type { PeerTrust } from '../../peers/peer_trust.ts';
@@ -77,7 +77,7 @@ export class Users {
   readonly #trust: PeerTrust;
   readonly #isFounder: boolean;
   readonly #group: HostedGroup;
-  readonly #standby: Standby | null;
+  readonly #standby: StandbyFront | null;
   readonly #clock: Clock;
   readonly #stored: SystemValue;
   /** Cache by name. An unchanged user keeps the same object. */
@@ -94,7 +94,7 @@ export class Users {
     group: HostedGroup,
     clock: Clock,
     peers: Pick<Peers, 'trust' | 'identityOf'>,
-    standby: Standby | null,
+    standby: StandbyFront | null,
   ) {
     const { configuration, id } = group.replica.raft;
     const { trust } = peers;
@@ -292,7 +292,7 @@ export class Users {
     this.#reread?.cancel();
   }
 
-  #loadShown({ system }: Standby): void {
+  #loadShown({ system }: StandbyFront): void {
     if (system === null) return;
     const { place } = this.#stored;
     const { wasConfirmed } = this;

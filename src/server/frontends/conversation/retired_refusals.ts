@@ -7,7 +7,7 @@ import type { ClientCommand } from '../../../protocol/command.ts';
 import type { Reply } from '../../../protocol/reply.ts';
 import { isSentinelChannel } from '../../../protocol/sentinel_command.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { Standby } from '../../cluster/standby/standby.ts';
+import type { StandbyFront } from '../../cluster/standby/front.ts';
 import { refusalOnStandby } from './standby_refusals.ts';
 
 /** @param standby Set once the node keeps a copy of the successor. */
@@ -15,7 +15,7 @@ export function refusalWhenRetired(
   retirement: Retirement,
   command: ClientCommand,
   client: ClientState,
-  standby: Standby | null,
+  standby: StandbyFront | null,
 ): Reply | null {
   if (isForSentinels(command)) return null;
   if (isServed(command)) return standby && refusalOnStandby(standby, command, client);

@@ -6,8 +6,8 @@ import { plainAnswer } from '../../../protocol/answer.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
 import { errorReply, type Reply } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
+import type { StandbyFront } from '../../cluster/standby/front.ts';
 import { changesPrimary, LOCKED_OUT, NO_MESSAGES, READ_ONLY } from '../../cluster/standby/refusals.ts';
-import type { Standby } from '../../cluster/standby/standby.ts';
 import { interestOf } from '../../features/pubsub/event_names.ts';
 
 /** Tasks that change the cluster. Those for users and functions may change nothing, and must fail even then. */
@@ -22,7 +22,7 @@ const NO_OWN_EVENTS = errorReply('a standby sends keyspace events only at its fi
 const WHEN_LOCKED_OUT = /^(auth|hello|info|role|standby|succession|client\|set(name|info))$/;
 
 export function refusalOnStandby(
-  standby: Standby,
+  standby: StandbyFront,
   command: ClientCommand,
   client: ClientState,
 ): Reply | null {

@@ -6,13 +6,13 @@
  * - If the primary is lost, the new cluster has one instant of it, which lacks nothing that a node has shown.
  */
 
-import { promote } from '../../../../../src/backup/standby/promote.ts';
 import { EnvelopeError } from '../../../../../src/base/errors.ts';
 import { sometimes } from '../../../../../src/base/rare.ts';
 import { nodeSecrets } from '../../../../../src/io/node/secrets.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
 import { NO_JOURNAL } from '../../../../../src/kv/journal.ts';
 import { StateMachine } from '../../../../../src/kv/state_machine.ts';
+import { promote } from '../../../../../src/standby/promotion/promote.ts';
 import type { SimRandom } from '../../../../env/random.ts';
 import type { Records } from '../../../model/database.ts';
 import { PORT } from '../../members.ts';

@@ -1,6 +1,5 @@
 /** One node of a standby, which a promotion turns into a member. Each moment that it shows must have the model's keys. */
 
-import { runStandbyNode } from '../../../../../src/backup/standby/standby_node.ts';
 import { formatAddress } from '../../../../../src/base/address.ts';
 import { sometimes } from '../../../../../src/base/rare.ts';
 import {
@@ -14,8 +13,10 @@ import type { Address } from '../../../../../src/io/network.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
 import { NO_JOURNAL } from '../../../../../src/kv/journal.ts';
 import { StateMachine } from '../../../../../src/kv/state_machine.ts';
-import type { Standby } from '../../../../../src/server/cluster/standby/standby.ts';
 import { Node, type NodeOptions } from '../../../../../src/server/node/node.ts';
+import { runStandbyNode } from '../../../../../src/standby/node/standby_node.ts';
+import { standbyOf } from '../../../../../src/standby/views/open_front.ts';
+import type { Standby } from '../../../../../src/standby/views/standby.ts';
 import { simSecrets } from '../../../../env/secrets.ts';
 import type { Stored } from '../../../model/database.ts';
 import { DATA } from '../../lifecycle.ts';
@@ -92,7 +93,7 @@ export class StandbyMachine {
         setAside: '',
         clear: () => clear(disk),
         onFront: (front) => {
-          if (front.standby !== null) this.#watch(front.standby);
+          this.#watch(standbyOf(front));
           onOpen(front);
         },
         onPromoted: () => {

@@ -1,10 +1,10 @@
 /** What the levels of reads mean on a standby. A read without one gets the latest moment. One that names a bound gets that or an error. */
 
-import { isWrite } from '../../../kv/operations/operation.ts';
-import type { Position } from '../../../kv/requests/position.ts';
-import type { ReadLevel, Request } from '../../../kv/requests/request.ts';
-import { errorResult, hasReason, type Result } from '../../../kv/requests/result.ts';
-import { BEHIND } from './refusals.ts';
+import { isWrite } from '../../kv/operations/operation.ts';
+import type { Position } from '../../kv/requests/position.ts';
+import type { ReadLevel, Request } from '../../kv/requests/request.ts';
+import { errorResult, hasReason, type Result } from '../../kv/requests/result.ts';
+import { BEHIND } from '../../server/cluster/standby/refusals.ts';
 import type { View } from './view.ts';
 
 /** Moments do not arrive more often. So asking again would be in vain, and `export` goes on with plain reads. */

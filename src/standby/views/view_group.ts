@@ -1,25 +1,25 @@
 /** One group of a view: a state machine that only reads, over the group's pinned state. */
 
-import { SLOTS } from '../../../codec/slots.ts';
-import { LOCKED_PAUSE_MS } from '../../../kv/expiry/sweep.ts';
-import { Journal, type JournalLimits, NO_JOURNAL } from '../../../kv/journal.ts';
-import type { FollowedChange } from '../../../kv/reads/change_pages.ts';
-import { readFeed } from '../../../kv/reads/feed.ts';
-import { damageGuard } from '../../../kv/reads/stepped_reads.ts';
-import { userKeyOf } from '../../../kv/records/key_space.ts';
-import type { PinnedView } from '../../../kv/records/key_value_store.ts';
-import { LiveKeys, type MachineState } from '../../../kv/records/live_keys.ts';
-import type { DerivedIndexes } from '../../../kv/records/reading.ts';
-import type { ShardState } from '../../../kv/records/shard_state.ts';
-import { fromWallMs } from '../../../kv/records/wall_time.ts';
-import type { Read, RequestOf, Write } from '../../../kv/requests/request.ts';
-import type { Result } from '../../../kv/requests/result.ts';
-import { isWork } from '../../../kv/slices.ts';
-import { StateMachine } from '../../../kv/state_machine.ts';
-import type { Work } from '../../../kv/work.ts';
-import type { Done } from '../routing/router_job.ts';
-import type { Routing } from '../shards/shard_calls.ts';
-import type { ReadShard } from '../transactions/shard_reads.ts';
+import { SLOTS } from '../../codec/slots.ts';
+import { LOCKED_PAUSE_MS } from '../../kv/expiry/sweep.ts';
+import { Journal, type JournalLimits, NO_JOURNAL } from '../../kv/journal.ts';
+import type { FollowedChange } from '../../kv/reads/change_pages.ts';
+import { readFeed } from '../../kv/reads/feed.ts';
+import { damageGuard } from '../../kv/reads/stepped_reads.ts';
+import { userKeyOf } from '../../kv/records/key_space.ts';
+import type { PinnedView } from '../../kv/records/key_value_store.ts';
+import { LiveKeys, type MachineState } from '../../kv/records/live_keys.ts';
+import type { DerivedIndexes } from '../../kv/records/reading.ts';
+import type { ShardState } from '../../kv/records/shard_state.ts';
+import { fromWallMs } from '../../kv/records/wall_time.ts';
+import type { Read, RequestOf, Write } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { isWork } from '../../kv/slices.ts';
+import { StateMachine } from '../../kv/state_machine.ts';
+import type { Work } from '../../kv/work.ts';
+import type { Done } from '../../server/cluster/routing/router_job.ts';
+import type { Routing } from '../../server/cluster/shards/shard_calls.ts';
+import type { ReadShard } from '../../server/cluster/transactions/shard_reads.ts';
 import type { CopiedGroup } from './copy.ts';
 import { EndedStore, MomentStore } from './moment_store.ts';
 

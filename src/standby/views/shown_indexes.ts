@@ -3,10 +3,10 @@
  * that searches must still find, and its tables of fields would be filled with attributes that it takes for replaced.
  */
 
-import { VectorIndexes, type VectorIndexesOptions } from '../../../kinds/vector_set/indexes.ts';
-import type { SkippedKeys } from '../../../kinds/vector_set/skipped_keys.ts';
-import type { PinnedView, StoreView } from '../../../kv/records/key_value_store.ts';
-import type { DerivedIndexes } from '../../../kv/records/reading.ts';
+import { VectorIndexes, type VectorIndexesOptions } from '../../kinds/vector_set/indexes.ts';
+import type { SkippedKeys } from '../../kinds/vector_set/skipped_keys.ts';
+import type { PinnedView, StoreView } from '../../kv/records/key_value_store.ts';
+import type { DerivedIndexes } from '../../kv/records/reading.ts';
 
 export class ShownIndexes implements DerivedIndexes {
   readonly vectors: VectorIndexes;

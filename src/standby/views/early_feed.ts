@@ -5,14 +5,14 @@
  * A page of keyspace events has them in a third list, also if it only asks for the position. `ChangeFollower` drops their repeats.
  */
 
-import { fromUtf8 } from '../../../codec/bytes.ts';
-import { answerBytes } from '../../../kv/operations/request_batch.ts';
-import { bytesOf, itemsOf } from '../../../kv/requests/division.ts';
-import { indexIn, type Position, parsePosition } from '../../../kv/requests/position.ts';
-import { ANSWER_BYTES_MAX, type RequestOf } from '../../../kv/requests/request.ts';
-import type { Result } from '../../../kv/requests/result.ts';
-import { isError } from '../shards/shard_calls.ts';
-import { BEHIND } from './refusals.ts';
+import { fromUtf8 } from '../../codec/bytes.ts';
+import { answerBytes } from '../../kv/operations/request_batch.ts';
+import { bytesOf, itemsOf } from '../../kv/requests/division.ts';
+import { indexIn, type Position, parsePosition } from '../../kv/requests/position.ts';
+import { ANSWER_BYTES_MAX, type RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { isError } from '../../server/cluster/shards/shard_calls.ts';
+import { BEHIND } from '../../server/cluster/standby/refusals.ts';
 import type { ViewGroup } from './view_group.ts';
 
 /** @param page What the shards' journals have answered. */

@@ -1,14 +1,14 @@
 /** Runs a standby's transactions and scripts in slices, a few at a time. */
 
-import { Queue } from '../../../base/queue.ts';
-import { failedEvaluation, type ScriptOptions } from '../../../kv/evaluation/evaluation.ts';
-import { damageGuard } from '../../../kv/reads/stepped_reads.ts';
-import type { Evaluated, Transaction } from '../../../kv/requests/request.ts';
-import type { Result } from '../../../kv/requests/result.ts';
-import { Slices } from '../../../kv/slices.ts';
-import { cancel } from '../../../kv/work.ts';
-import { KILL_AFTER_MS, KILLED } from '../../../replica/mixed_batches.ts';
-import { orDefect, type ShardCalls, type Task } from '../shards/shard_calls.ts';
+import { Queue } from '../../base/queue.ts';
+import { failedEvaluation, type ScriptOptions } from '../../kv/evaluation/evaluation.ts';
+import { damageGuard } from '../../kv/reads/stepped_reads.ts';
+import type { Evaluated, Transaction } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { Slices } from '../../kv/slices.ts';
+import { cancel } from '../../kv/work.ts';
+import { KILL_AFTER_MS, KILLED } from '../../replica/mixed_batches.ts';
+import { orDefect, type ShardCalls, type Task } from '../../server/cluster/shards/shard_calls.ts';
 import { evaluateOnView } from './evaluate_on_view.ts';
 import type { View } from './view.ts';
 

@@ -10,7 +10,6 @@
  */
 
 import { isSameStored, storedAddress } from '../../base/address.ts';
-import { assert } from '../../base/assert.ts';
 import { DiskError, EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import type { Retirement } from '../../base/retirement.ts';
@@ -19,7 +18,7 @@ import type { Address } from '../../io/network.ts';
 import { resultOf, runSteps, type Steps } from '../../io/steps.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
 import { inquire } from '../../server/discovery/inquire.ts';
-import { Node, type NodeOptions } from '../../server/node/node.ts';
+import type { Node, NodeOptions } from '../../server/node/node.ts';
 import { secretsOf } from '../../server/options/node_options.ts';
 import type { StandbyStatus } from '../../server/options/standby_options.ts';
 import {
@@ -31,15 +30,16 @@ import {
   type StandbyState,
 } from '../../wire/backup/promotion.ts';
 import { digestOfId } from '../../wire/backup/succession.ts';
-import { CHECKPOINT_FILE } from '../follower/checkpoint.ts';
-import { removeInSteps } from '../follower/copy.ts';
-import type { Source } from '../follower/source.ts';
-import type { ReplayOptions } from '../restore/replay.ts';
-import { Waits } from '../waits.ts';
+import { CHECKPOINT_FILE } from '../../backup/follower/checkpoint.ts';
+import { removeInSteps } from '../../backup/follower/copy.ts';
+import type { Source } from '../../backup/follower/source.ts';
+import type { ReplayOptions } from '../../backup/restore/replay.ts';
+import { Waits } from '../../backup/waits.ts';
+import { openFront, standbyOf } from '../views/open_front.ts';
 import { Following } from './following.ts';
 import { NodeWatch } from './node_watch.ts';
 import { Preparation } from './preparation.ts';
-import { addressesIn } from './promotion_parts.ts';
+import { addressesIn } from '../promotion/promotion_parts.ts';
 import { type Stage, StandbyFiles, type StandbySettings } from './standby_files.ts';
 
 const RETRY_MS = 2000;
@@ -196,7 +196,7 @@ class StandbyNode {
     const { disk, clock, logger } = given;
     const source = yield* this.#openSource();
     const front = yield* this.#openFront();
-    assert(front.standby !== null, 'the front of a standby shows a copy');
+    const standby = standbyOf(front);
     const following = new Following({
       disk,
       clock,
@@ -207,13 +207,13 @@ class StandbyNode {
       directory: this.#files.copy,
       indexes: this.#files.indexes,
       lockout: this.#files.lockout,
-      journalLimits: front.standby.journalLimits,
-      front: front.standby,
+      journalLimits: standby.journalLimits,
+      front: standby,
     });
     this.#following = following;
     const report = (): void => {
       following.report();
-      front.standby?.expireOverdue();
+      standby.expireOverdue();
       this.#nodes.poll();
       reporter = clock.after(REPORT_MS, report);
     };
@@ -274,10 +274,7 @@ class StandbyNode {
       login: undefined,
       ...(!retirement && { sentinelPort: 0 }),
     };
-    return yield* resultOf<Node>(
-      (done) => Node.open({ ...front, ...own, directory, standby, onFailure }, done),
-      (opened) => opened.stop(() => {}),
-    );
+    return yield* openFront({ ...front, ...own, directory, standby, onFailure });
   }
 
   *#step(following: Following, front: Node): Steps<void> {

@@ -12,9 +12,9 @@ import { resultOf, runSteps, type Steps } from '../../io/steps.ts';
 import { readSystemKey } from '../../server/cluster/system_keys.ts';
 import type { Node } from '../../server/node/node.ts';
 import { HISTORY_KEY } from '../../wire/backup/history_transfer.ts';
-import { Follower } from '../follower/follower.ts';
-import type { Source } from '../follower/source.ts';
-import { Waits } from '../waits.ts';
+import { Follower } from '../../backup/follower/follower.ts';
+import type { Source } from '../../backup/follower/source.ts';
+import { Waits } from '../../backup/waits.ts';
 import { type FormerPrimary, StandbyFiles } from './standby_files.ts';
 import { tuningOf } from './standby_node.ts';
 

@@ -1,14 +1,14 @@
 /** The stores that a view reads: a group's pinned state, and that state with its open transactions ended. */
 
-import { assert } from '../../../base/assert.ts';
-import { compareBytes } from '../../../codec/bytes.ts';
-import { userRange } from '../../../kv/records/key_space.ts';
-import type { PinnedView } from '../../../kv/records/key_value_store.ts';
-import { PinnedStore } from '../../../kv/shard/pinned_store.ts';
-import { Draft } from '../../../kv/transactions/draft.ts';
-import type { ByHandle, DecodedRecord, Handle } from '../../../lsm/decoded_record.ts';
-import type { AnyValue } from '../../../lsm/large_value.ts';
-import type { Store } from '../../../lsm/store.ts';
+import { assert } from '../../base/assert.ts';
+import { compareBytes } from '../../codec/bytes.ts';
+import { userRange } from '../../kv/records/key_space.ts';
+import type { PinnedView } from '../../kv/records/key_value_store.ts';
+import { PinnedStore } from '../../kv/shard/pinned_store.ts';
+import { Draft } from '../../kv/transactions/draft.ts';
+import type { ByHandle, DecodedRecord, Handle } from '../../lsm/decoded_record.ts';
+import type { AnyValue } from '../../lsm/large_value.ts';
+import type { Store } from '../../lsm/store.ts';
 
 /**
  * A pin has no resident set, so each read of a collection would decode its nodes. But most of the time the follower waits, and the

@@ -23,7 +23,7 @@ import {
   planText,
   type StandbyState,
 } from '../../wire/backup/promotion.ts';
-import { titleOf } from '../cluster/log_reader.ts';
+import { titleOf } from '../../backup/cluster/log_reader.ts';
 import { PromotionLink } from './promotion_link.ts';
 import { addressesIn, inParallel, type PromoteOptions, refused, type Surveyed } from './promotion_parts.ts';
 import { announceSuccessor, isPrimaryLost, retirePrimary } from './retire_primary.ts';

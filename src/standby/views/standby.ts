@@ -5,37 +5,32 @@
  * on the view that is the latest when it starts. It therefore sees one moment of all shards, and no older one than an earlier request.
  */
 
-import { toError } from '../../../base/errors.ts';
-import type { Steps } from '../../../io/steps.ts';
-import { TurnShare } from '../../../io/turn_share.ts';
-import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../../kv/journal.ts';
-import { isWrite } from '../../../kv/operations/operation.ts';
-import type { RequestBatch } from '../../../kv/operations/request_batch.ts';
-import type { FollowedChange } from '../../../kv/reads/change_pages.ts';
+import { toError } from '../../base/errors.ts';
+import type { Steps } from '../../io/steps.ts';
+import { TurnShare } from '../../io/turn_share.ts';
+import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../kv/journal.ts';
+import { isWrite } from '../../kv/operations/operation.ts';
+import type { RequestBatch } from '../../kv/operations/request_batch.ts';
+import type { FollowedChange } from '../../kv/reads/change_pages.ts';
 
-import { isEvaluated, type ReadLevel } from '../../../kv/requests/request.ts';
-import { errorResult } from '../../../kv/requests/result.ts';
-import { Slices } from '../../../kv/slices.ts';
-import type { StateMachine } from '../../../kv/state_machine.ts';
-import { DEFAULT_SCRIPT_LIMITS } from '../../../kv/transactions/script_limits.ts';
-import type { Store } from '../../../lsm/store.ts';
-import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
-import type { StandbyOptions } from '../../options/standby_options.ts';
-import { interpreterOf, type SharedParts } from '../groups/host_group.ts';
-import { type Done, type Requester, STOPPING } from '../routing/router_job.ts';
-import { isError, type Routing, type ShardCalls } from '../shards/shard_calls.ts';
+import { isEvaluated, type ReadLevel } from '../../kv/requests/request.ts';
+import { errorResult } from '../../kv/requests/result.ts';
+import { Slices } from '../../kv/slices.ts';
+import type { StateMachine } from '../../kv/state_machine.ts';
+import { DEFAULT_SCRIPT_LIMITS } from '../../kv/transactions/script_limits.ts';
+import type { Store } from '../../lsm/store.ts';
+import { DEFAULT_TIMEOUTS } from '../../server/options/node_options.ts';
+import type { StandbyOptions } from '../../server/options/standby_options.ts';
+import { interpreterOf, type SharedParts } from '../../server/cluster/groups/host_group.ts';
+import { type Done, type Requester, STOPPING } from '../../server/cluster/routing/router_job.ts';
+import { isError, type ShardCalls } from '../../server/cluster/shards/shard_calls.ts';
+import type { StandbyFront, StandbyParts } from '../../server/cluster/standby/front.ts';
 import type { Copy, Moment } from './copy.ts';
 import { Evaluations } from './evaluations.ts';
 import { isFeedAhead, needsLaterMoment, refusalOfLevel, withoutBounds } from './read_levels.ts';
-import { BEHIND, changesPrimary, isOwn, LOADING, LOCKED_OUT, READ_ONLY, unwrapped } from './refusals.ts';
+import { BEHIND, changesPrimary, isOwn, LOADING, LOCKED_OUT, READ_ONLY, unwrapped } from '../../server/cluster/standby/refusals.ts';
 import { ShownCopy } from './shown_copy.ts';
 import type { View } from './view.ts';
-
-export interface StandbyParts {
-  readonly shared: SharedParts;
-  readonly calls: ShardCalls;
-  readonly following: StandbyOptions;
-}
 
 /** The shards share the capacity of one journal, but each has at least this part of it, as at the primary. */
 const JOURNAL_SHARES_MAX = 64;
@@ -48,22 +43,17 @@ const EXPIRY_LAG_MS = 2000;
 const NO_COPY = errorResult('unavailable', LOADING);
 const NOBODY: Requester = { waitingSinceMs: Number.NEGATIVE_INFINITY, hasGivenUp: false };
 
-export class Standby implements Routing {
+export class Standby implements StandbyFront {
   /** For the journal of each of the copy's state machines. It shrinks as the shards multiply. */
   readonly journalLimits = { ...DEFAULT_JOURNAL_LIMITS, marksFinishes: true } satisfies JournalLimits;
   readonly following: StandbyOptions;
   /** The moment that new requests see. Null before the first, and after `release`. */
   moment: Moment | null = null;
-  /** The sum of that moment's indices. After a restore it may be above 2^53. */
   offset = 0n;
-  /** Changes whenever a moment has brought entries. */
   progress = 0;
-  /** See `Events.moment`. */
   onMoment: (early: readonly FollowedChange[]) => void = () => {};
-  /** See `backup/standby/lockout.ts`. */
   isLockedOut = false;
   onLockedOut: () => void = () => {};
-  /** For how long after the shown moment keys have expired by this node's clock. */
   overdueMs = 0;
   readonly #shared: SharedParts;
   readonly #calls: ShardCalls;
@@ -85,17 +75,14 @@ export class Standby implements Routing {
     this.#evaluations = new Evaluations({ clock, limits, interpret: interpreterOf(shared) }, calls);
   }
 
-  /** The view's state machines that have keys. They are valid only in this turn. */
   get machines(): StateMachine[] {
     return this.#view?.all.map(({ machine }) => machine) ?? [];
   }
 
-  /** Likewise the one that has the users and the functions. */
   get system(): StateMachine | null {
     return this.#view?.system.machine ?? null;
   }
 
-  /** Those of the shown copy, or null. */
   get stores(): Store[] | null {
     return this.#view?.groups.map(({ copied }) => copied.store) ?? null;
   }

@@ -36,7 +36,7 @@ import { DiscoveryFiles } from '../../server/discovery/discovery_files.ts';
 import { type NodeOptions, secretsOf } from '../../server/options/node_options.ts';
 import { withFile } from '../../tools/inspect/read_around.ts';
 import type { Plan } from '../../wire/backup/promotion.ts';
-import { removeInSteps } from '../follower/copy.ts';
+import { removeInSteps } from '../../backup/follower/copy.ts';
 
 const VERSION = 1;
 const ID_FILE = 'ID';

@@ -1,8 +1,8 @@
 /** What a standby shows: a follower's copy of the primary's groups, at one moment. */
 
-import type { StateMachine } from '../../../kv/state_machine.ts';
-import type { GroupId } from '../../../log/entry.ts';
-import type { Store } from '../../../lsm/store.ts';
+import type { StateMachine } from '../../kv/state_machine.ts';
+import type { GroupId } from '../../log/entry.ts';
+import type { Store } from '../../lsm/store.ts';
 
 export interface CopiedGroup {
   readonly store: Store;

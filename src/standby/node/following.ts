@@ -11,7 +11,7 @@ import { resultOf, runSteps, type Steps } from '../../io/steps.ts';
 import { storeKey } from '../../kv/records/key_space.ts';
 import { decodeStored } from '../../kv/records/stored_value.ts';
 import { SYSTEM_BUCKET } from '../../kv/requests/request.ts';
-import type { Standby } from '../../server/cluster/standby/standby.ts';
+import type { Standby } from '../views/standby.ts';
 import type { StandbyStatus } from '../../server/options/standby_options.ts';
 import { GROUP } from '../../tools/inspect/new_store.ts';
 import { packEntries, unpackEntries } from '../../wire/backup/history_transfer.ts';
@@ -22,10 +22,10 @@ import {
   PROBE_KEY,
   type StandbyState,
 } from '../../wire/backup/promotion.ts';
-import { isLoginRefusal } from '../cluster/remote_tables.ts';
-import { Follower, type FollowerEvent, type FollowerOptions, type Progress } from '../follower/follower.ts';
-import type { Source } from '../follower/source.ts';
-import type { Replay } from '../restore/replay.ts';
+import { isLoginRefusal } from '../../backup/cluster/remote_tables.ts';
+import { Follower, type FollowerEvent, type FollowerOptions, type Progress } from '../../backup/follower/follower.ts';
+import type { Source } from '../../backup/follower/source.ts';
+import type { Replay } from '../../backup/restore/replay.ts';
 import { Lockout } from './lockout.ts';
 
 /** A request of `envelopedb promote` waits at most this long for an idle loop. */

@@ -31,11 +31,11 @@ import {
   type Promotion,
   planText,
 } from '../../wire/backup/promotion.ts';
-import { linkTables, readCheckpoint } from '../follower/checkpoint.ts';
-import { copyDirectory, removeInSteps } from '../follower/copy.ts';
-import { firstIndexAfter } from '../restore/first_index.ts';
-import { Replay, type ReplayOptions } from '../restore/replay.ts';
-import { type NewNodeOptions, newNodeOf } from '../restore/restore_node.ts';
+import { linkTables, readCheckpoint } from '../../backup/follower/checkpoint.ts';
+import { copyDirectory, removeInSteps } from '../../backup/follower/copy.ts';
+import { firstIndexAfter } from '../../backup/restore/first_index.ts';
+import { Replay, type ReplayOptions } from '../../backup/restore/replay.ts';
+import { type NewNodeOptions, newNodeOf } from '../../backup/restore/restore_node.ts';
 import { type StandbyFiles, syncStore } from './standby_files.ts';
 
 /** What each group skips under a plan without a time, as nodes of peer revision 21 do. */

@@ -24,9 +24,9 @@ import { type Entry, type KindRecord, toBuffer } from '../../tools/exchange/reco
 import { GROUP } from '../../tools/inspect/new_store.ts';
 import { HISTORY_KEY, packEntries } from '../../wire/backup/history_transfer.ts';
 import { CARRIED_BYTES_MAX, type GroupIndex, type Promotion } from '../../wire/backup/promotion.ts';
-import { linkTables } from '../follower/checkpoint.ts';
-import { Replay, type ReplayedGroup, type ReplayOptions } from '../restore/replay.ts';
-import { exportStoredKey } from '../undo/stored_key.ts';
+import { linkTables } from '../../backup/follower/checkpoint.ts';
+import { Replay, type ReplayedGroup, type ReplayOptions } from '../../backup/restore/replay.ts';
+import { exportStoredKey } from '../../backup/undo/stored_key.ts';
 import { bytesIn, itemsIn, type PromotionLink } from './promotion_link.ts';
 
 const WAIT_MS = 60_000;

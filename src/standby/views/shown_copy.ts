@@ -1,16 +1,16 @@
 /** All that a standby holds of one copy: the pins of its views, the reads that run on them, and its vector indexes. */
 
-import { assert } from '../../../base/assert.ts';
-import { shardDirectory } from '../../../directory/paths.ts';
-import type { PinnedView } from '../../../kv/records/key_value_store.ts';
-import { OK } from '../../../kv/requests/answers.ts';
-import { errorResult, type Result } from '../../../kv/requests/result.ts';
-import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
-import type { Store } from '../../../lsm/store.ts';
-import { ReadBatches } from '../../../replica/read_batches.ts';
-import { FIRST_GROUP } from '../../options/node_options.ts';
-import type { SharedParts } from '../groups/host_group.ts';
-import type { ShardCalls } from '../shards/shard_calls.ts';
+import { assert } from '../../base/assert.ts';
+import { shardDirectory } from '../../directory/paths.ts';
+import type { PinnedView } from '../../kv/records/key_value_store.ts';
+import { OK } from '../../kv/requests/answers.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
+import { shardOfGroup } from '../../kv/shard/shard_group.ts';
+import type { Store } from '../../lsm/store.ts';
+import { ReadBatches } from '../../replica/read_batches.ts';
+import { FIRST_GROUP } from '../../server/options/node_options.ts';
+import type { SharedParts } from '../../server/cluster/groups/host_group.ts';
+import type { ShardCalls } from '../../server/cluster/shards/shard_calls.ts';
 import type { CopiedGroup, Copy } from './copy.ts';
 import { ShownIndexes } from './shown_indexes.ts';
 import { View, type ViewParts } from './view.ts';

@@ -6,7 +6,7 @@
 import { DiskError } from '../../base/errors.ts';
 import { parentOf } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
-import type { Standby } from '../../server/cluster/standby/standby.ts';
+import type { Standby } from '../views/standby.ts';
 
 export class Lockout {
   readonly #disk: Disk;

@@ -5,23 +5,23 @@
  * ends it in a draft: it has committed if its home has decided so, and is invisible otherwise.
  */
 
-import { assert } from '../../../base/assert.ts';
-import { SLOTS, slotOf } from '../../../codec/slots.ts';
-import { footprintOf } from '../../../kv/operations/footprint.ts';
-import { isWrite } from '../../../kv/operations/operation.ts';
-import type { RequestBatch } from '../../../kv/operations/request_batch.ts';
-import type { ReadMemory } from '../../../kv/records/read_memory.ts';
-import { isShard } from '../../../kv/records/shard_state.ts';
-import type { Read, Request } from '../../../kv/requests/request.ts';
-import type { Result } from '../../../kv/requests/result.ts';
-import { finishOf } from '../../../kv/shard/intents.ts';
-import type { StateMachine } from '../../../kv/state_machine.ts';
-import { mayReach } from '../../../kv/transactions/reach.ts';
-import type { Work } from '../../../kv/work.ts';
-import { reportsRevision } from '../../connection/command_class.ts';
-import type { Done, Requester } from '../routing/router_job.ts';
-import { isError, orDefect, type ShardCalls } from '../shards/shard_calls.ts';
-import { ShardReads } from '../transactions/shard_reads.ts';
+import { assert } from '../../base/assert.ts';
+import { SLOTS, slotOf } from '../../codec/slots.ts';
+import { footprintOf } from '../../kv/operations/footprint.ts';
+import { isWrite } from '../../kv/operations/operation.ts';
+import type { RequestBatch } from '../../kv/operations/request_batch.ts';
+import type { ReadMemory } from '../../kv/records/read_memory.ts';
+import { isShard } from '../../kv/records/shard_state.ts';
+import type { Read, Request } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { finishOf } from '../../kv/shard/intents.ts';
+import type { StateMachine } from '../../kv/state_machine.ts';
+import { mayReach } from '../../kv/transactions/reach.ts';
+import type { Work } from '../../kv/work.ts';
+import { reportsRevision } from '../../server/connection/command_class.ts';
+import type { Done, Requester } from '../../server/cluster/routing/router_job.ts';
+import { isError, orDefect, type ShardCalls } from '../../server/cluster/shards/shard_calls.ts';
+import { ShardReads } from '../../server/cluster/transactions/shard_reads.ts';
 import { withEarlyChanges } from './early_feed.ts';
 import type { RunReads, ViewGroup } from './view_group.ts';
 

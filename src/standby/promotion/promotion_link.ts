@@ -12,8 +12,8 @@ import { fromUtf8 } from '../../codec/bytes.ts';
 import type { Secrets } from '../../io/secrets.ts';
 import type { Steps } from '../../io/steps.ts';
 import { type AnswerTo, PROMOTION_REQUEST, type PromotionRequest } from '../../wire/backup/promotion.ts';
-import { isRetryable } from '../cluster/remote_tables.ts';
-import { begin } from '../waits.ts';
+import { isRetryable } from '../../backup/cluster/remote_tables.ts';
+import { begin } from '../../backup/waits.ts';
 
 const PAUSE_MS = 50;
 const DIAL_MS = 3000;

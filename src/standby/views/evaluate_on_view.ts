@@ -1,6 +1,6 @@
 /** Runs a transaction or a script on a view. It reads as at the primary, and each write of a script is refused. */
 
-import { addTo } from '../../../base/add_to.ts';
+import { addTo } from '../../base/add_to.ts';
 import {
   type CommandTarget,
   Evaluation,
@@ -8,30 +8,30 @@ import {
   type Place,
   type ScriptOptions,
   TooLongInPlace,
-} from '../../../kv/evaluation/evaluation.ts';
-import { Workspace } from '../../../kv/evaluation/workspace.ts';
-import { isWrite } from '../../../kv/operations/operation.ts';
-import { answerBytes } from '../../../kv/operations/request_batch.ts';
-import { toWallMs } from '../../../kv/records/wall_time.ts';
-import { answerTooLong, OK } from '../../../kv/requests/answers.ts';
+} from '../../kv/evaluation/evaluation.ts';
+import { Workspace } from '../../kv/evaluation/workspace.ts';
+import { isWrite } from '../../kv/operations/operation.ts';
+import { answerBytes } from '../../kv/operations/request_batch.ts';
+import { toWallMs } from '../../kv/records/wall_time.ts';
+import { answerTooLong, OK } from '../../kv/requests/answers.ts';
 import {
   ANSWER_BYTES_MAX,
   type Evaluated,
   type Guard,
   type Transaction,
-} from '../../../kv/requests/request.ts';
-import type { Result } from '../../../kv/requests/result.ts';
-import { isWork } from '../../../kv/slices.ts';
-import { hasMessages } from '../../../kv/transactions/messages.ts';
-import { mayReach } from '../../../kv/transactions/reach.ts';
-import { type ScriptLimits, TooLarge } from '../../../kv/transactions/script_limits.ts';
-import { branchOf, runPoints } from '../../../kv/transactions/transaction.ts';
-import type { Work } from '../../../kv/work.ts';
-import { decideGuards } from '../../../replica/watch_guards.ts';
-import type { LockAccess } from '../shards/lock_access.ts';
-import { LockedShards } from '../transactions/locked_shards.ts';
-import { TransactionPlan } from '../transactions/transaction_plan.ts';
-import { NO_MESSAGES, READ_ONLY } from './refusals.ts';
+} from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { isWork } from '../../kv/slices.ts';
+import { hasMessages } from '../../kv/transactions/messages.ts';
+import { mayReach } from '../../kv/transactions/reach.ts';
+import { type ScriptLimits, TooLarge } from '../../kv/transactions/script_limits.ts';
+import { branchOf, runPoints } from '../../kv/transactions/transaction.ts';
+import type { Work } from '../../kv/work.ts';
+import { decideGuards } from '../../replica/watch_guards.ts';
+import type { LockAccess } from '../../server/cluster/shards/lock_access.ts';
+import { LockedShards } from '../../server/cluster/transactions/locked_shards.ts';
+import { TransactionPlan } from '../../server/cluster/transactions/transaction_plan.ts';
+import { NO_MESSAGES, READ_ONLY } from '../../server/cluster/standby/refusals.ts';
 import type { View } from './view.ts';
 import type { ViewGroup } from './view_group.ts';
 
