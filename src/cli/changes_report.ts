@@ -71,7 +71,7 @@ export class ChangesReport {
     if (phase === 'following') {
       if (follower.status().progress === null) this.progress.end();
     } else if (!this.#sharesTerminal && performance.now() > this.#snapshotSinceMs + SNAPSHOT_QUIET_MS)
-      this.progress.note(`${phase}: ${counted(events, 'event')}`);
+      this.progress.note(phase === 'switch' ? 'comparing' : `snapshot: ${counted(events, 'event')}`);
   }
 
   #troubleOver(limitMs: number): string | null {

@@ -95,8 +95,8 @@ export const PROMOTION = feature({
         watch.review();
         successor.review();
       }),
-    retirement({ shards, blocked, clients, watch, last }) {
-      if (shards.retirement?.isServing === true) last.begin();
+    retirement({ blocked, clients, watch, last }) {
+      last.onRetirement();
       watch.onRetirement();
       blocked.onRetired();
       for (const client of clients.listed) if (awaitsNews(client)) clients.kill(client);

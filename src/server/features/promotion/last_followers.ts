@@ -27,11 +27,13 @@ export class LastFollowers {
     this.#parts = parts;
   }
 
-  /** Call it when the successor serves. */
-  begin(): void {
+  onRetirement(): void {
     const { shards, followers, status } = this.#parts;
-    if (this.#sinceMs !== null) return;
-    this.#sinceMs = shards.options.clock.monotonicMs();
+    if (shards.retirement?.isServing === true) {
+      this.#sinceMs ??= shards.options.clock.monotonicMs();
+      return;
+    }
+    // Only a node that sees a planned switch begin can tell a follower that is down from one that has left.
     const streams = storedFollowers(shards)?.permanent.filter(({ use }) => use === 'changes') ?? [];
     const isBackupSilent = (): boolean => {
       const { state, ageMs } = status.current();
