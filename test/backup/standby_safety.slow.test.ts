@@ -1,6 +1,7 @@
 /** Neither a standby nor a retired primary shows what its clients must no longer see. */
-import { describe, expect, it } from 'vitest';
+import { assert, describe, expect, it } from 'vitest';
 import { storedStandbys } from '../../src/server/features/backup/follower_status.ts';
+import { standbyOf } from '../../src/standby/views/open_front.ts';
 import type { ShardRig } from '../shards/rig.ts';
 import { A, B, LOST, primary } from './standby_load.ts';
 import { StandbyRig } from './standby_rig.ts';
@@ -293,6 +294,26 @@ describe('a standby', () => {
     });
     // The answers to MARK, CONFIRM and LOG.
     expect(Math.min(...lagsMs.slice(50))).toBeGreaterThanOrEqual(3 * 400);
+  });
+
+  it('has the lag of the moment on show, until it shows the next', () => {
+    const rig = primary(1, 1);
+    const [{ node }] = new StandbyRig(rig, 'server').startAll().catchUp().machines;
+    assert(node);
+    const front = standbyOf(node);
+    rig.network.block('standby1', 'node1');
+    rig.client().ask(`INCR ${A}`);
+    rig.run(5000);
+    const show = front.show.bind(front);
+    const lagsMs: unknown[] = [];
+    // Reads go on while a view is prepared.
+    front.show = (copy, moment) => {
+      lagsMs.push(front.following.status().lagMs);
+      return show(copy, moment);
+    };
+    rig.network.healAll();
+    rig.run(2000);
+    expect(lagsMs[0]).toBeGreaterThan(5000);
   });
 
   it('gets a value that takes longer than a reply may, and says its true lag meanwhile', () => {

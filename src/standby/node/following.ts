@@ -90,13 +90,18 @@ export class Following {
 
   status(): StandbyStatus {
     const { lagMs = null, trouble = null, progress = null } = this.#follower?.status() ?? {};
-    const { retirement } = this.shown;
+    const { retirement, moment } = this.shown;
+    // Reads see the moment on show, and the follower may have applied later ones.
+    const isShown = moment === null || moment.positions === this.#follower?.moment?.positions;
+    const shownLagMs = isShown
+      ? lagMs
+      : Math.max(0, Math.round(this.#options.source.wallMs() - moment.timeMs));
     const lasting = trouble !== null && trouble.forMs >= TROUBLE_AFTER_MS ? trouble.error.message : null;
     return {
       source: this.#options.source.address,
       primary: this.#options.source.contact?.().addresses ?? [],
       // The successor may have later writes.
-      lagMs: retirement === null ? lagMs : null,
+      lagMs: retirement === null ? shownLagMs : null,
       ageMs: lagMs,
       trouble:
         this.problem ??
