@@ -40,6 +40,10 @@ export class SimNetwork implements LinkOwner {
   onPacket: LinkOwner['onPacket'] = null;
   /** Nodes in protected mode refuse these hosts. All others count as their own machine. */
   readonly foreignHosts = new Set<string>();
+  /** A firewall refuses the new connections on these routes, each as `from>to`. The other side can still dial. */
+  readonly refusedRoutes = new Set<string>();
+  /** `unblock` and `healAll` leave these routes as they are. */
+  readonly heldRoutes = new Set<string>();
   readonly #weather: Weather;
   /** By `host:port`. */
   readonly #listeners = new Map<string, SimListener>();
@@ -77,7 +81,7 @@ export class SimNetwork implements LinkOwner {
 
   unblock(fromHost: string, toHost: string): void {
     const route = `${fromHost}>${toHost}`;
-    if (!this.#blocked.delete(route)) return;
+    if (this.heldRoutes.has(route) || !this.#blocked.delete(route)) return;
     this.#weather.event(`unblock ${route}`, 0, 0);
     for (const link of this.#links) {
       for (const channel of link.channels) if (channel.route === route) channel.unblock();
@@ -179,7 +183,8 @@ export class SimNetwork implements LinkOwner {
       // This port is only displayed, so it need not be in the real range.
       fromPort: FREE_PORT_MIN + number,
       toHost: address.host,
-      toPort: address.port,
+      toPort:
+        this.refusedRoutes.size > 0 && this.refusedRoutes.has(`${host}>${address.host}`) ? 0 : address.port,
       handler,
     });
     this.#links.add(link);

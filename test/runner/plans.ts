@@ -7,7 +7,7 @@ import { SUITE_NAMES, SUITES } from './suites.ts';
 import { type Group, groupOf, testFiles } from './tiers.ts';
 
 /** The same for every commit, so that CI fails only for what the commit has changed. */
-const CI_SEEDS = { first: 2, count: 2 };
+export const CI_SEEDS = { first: 2, count: 2 };
 /** The release run goes on past the first number until its seeds have reached every coverage mark. */
 const LONG_SEEDS = { min: 30, max: 1000 };
 const HUNT = { steps: 4, seconds: 300 };

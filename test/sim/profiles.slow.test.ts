@@ -1,9 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { PROFILES } from '../../sim/database/world/profiles/all.ts';
+import { drawProfiles, PROFILES } from '../../sim/database/world/profiles/all.ts';
 import { recordSeed, runScenario, runSeed } from '../../sim/database/world/run.ts';
 import { encodeScenario, parseScenario } from '../../sim/database/world/scenario.ts';
+import { SimRandom } from '../../sim/env/random.ts';
 import { IS_LONG } from '../long.ts';
+import { CI_SEEDS } from '../runner/plans.ts';
 
 /** The coverage marks that each profile exists to reach. Those that need many seeds are left to the long run's campaign. */
 const MARKS: Readonly<Record<string, readonly string[]>> = {
@@ -33,6 +35,13 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
   'driver-shards': ['a shard is forked from its parent', 'a request waits for a lock'],
   collections: ['a member tree has three levels', 'a stale read waits for what it must see'],
   'collection-shards': ['a tick deletes keys of another shard', 'a request waits for a lock'],
+  'two-regions': [
+    'a switch begins in the storm',
+    'a lost primary serves nothing from its start on',
+    "a follower shows a successor's moment",
+    'a standby is locked out',
+    'keys expire at a standby without its primary',
+  ],
 };
 const SEEDS_MAX = 80;
 /** The long run replays all. */
@@ -40,8 +49,12 @@ const REPLAYED = 'membership';
 
 /** One seed of it costs as much as a dozen other profiles. */
 const DEAR = 'flood';
+/** CI runs these with its seeds anyway. */
+const DRAWN = Array.from({ length: CI_SEEDS.count }, (_none, at) =>
+  drawProfiles(new SimRandom(`${CI_SEEDS.first + at}`)),
+).flat();
 
-describe.each(PROFILES.filter(({ name }) => IS_LONG || name !== DEAR))(
+describe.each(PROFILES.filter((one) => IS_LONG || (one.name !== DEAR && !DRAWN.includes(one))))(
   'the profile $name',
   ({ name, stormMs }) => {
     let first: ReturnType<typeof recordSeed>;

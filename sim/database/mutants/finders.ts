@@ -169,6 +169,9 @@ export const FINDERS: Readonly<Record<string, string>> = {
     feed-refused-at-the-oldest feed-without-deletes half-an-entry-digested persisted-anyway
     prune-takes-live-entries repetition-carried-out session-window-one-too-wide sweep-of-the-rewritten
     window-begun-in-its-middle read-ignores-changes read-ignores-deletes read-ignores-expiry`,
+  'two-regions profile': `
+    fence-stays-open successor-tells-nobody repair-skips-deleted-keys standby-never-expires
+    lag-from-the-end-of-a-cut lockout-ends-with-a-restart standby-keeps-its-first-users`,
   'vectors profile': `
     vector-arena-never-released vector-checkpoint-of-old-generation vector-checkpoint-orphaned
     vector-checkpoint-unchecked vector-checkpoint-unsynced vector-checkpoint-while-building

@@ -18,6 +18,7 @@ export function featuresOf(options: WorldOptions, own: readonly string[]): strin
   const names = Object.keys(NO_FAULTS) as (keyof typeof NO_FAULTS)[];
   return [
     ...own,
+    ...(audit?.secondRegion ? [audit.secondRegion] : []),
     ...Object.entries(drawn).flatMap(([name, isOn]) => (isOn ? [name] : [])),
     ...names.filter((name) => faults[name]).map((name) => `${name.replace(/EveryMs|Permille/, '')} faults`),
   ];

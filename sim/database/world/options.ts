@@ -56,10 +56,17 @@ export interface AuditOptions {
   readonly hasHistory?: boolean;
   /** Machines outside the cluster follow it, or its history if there is one. */
   readonly hasFollowers?: boolean;
+  /** Their standby is in a second region, has a user of its own, and meets this event. */
+  readonly secondRegion?: 'planned-switch' | 'disaster' | 'lockout';
   readonly hasRepairs?: boolean;
   /** See `GeneratorOptions`. */
   readonly subjects?: readonly string[];
   readonly upgrade?: UpgradeOptions;
+}
+
+/** Whether the standby takes the cluster's place, beginning in the storm. */
+export function hasSwitch(audit: AuditOptions | undefined): boolean {
+  return audit?.secondRegion === 'planned-switch' || audit?.secondRegion === 'disaster';
 }
 
 /** Worlds with a history have followers more often, since they offer both sources. */

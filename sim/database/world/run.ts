@@ -5,6 +5,7 @@ import { checkIdleActivity } from './checks/rest.ts';
 import type { FaultAction } from './faults/faults.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { featuresOf } from './features.ts';
+import { hasSwitch } from './options.ts';
 import { drawProfiles, PROFILES } from './profiles/all.ts';
 import type { Profile } from './profiles/profile.ts';
 import type { RunOptions, RunResult } from './result.ts';
@@ -49,10 +50,15 @@ function runPhases(world: World, profile: Profile | undefined): void {
   const actor = profile === undefined ? audit && startAudit(world, audit) : profile.start?.(world);
   storm(world, world.stormMs);
   actor?.onCalm();
-  if (!world.failed) world.phases.calm();
-  if (!world.failed && world.phases.mustServe) actor?.finish?.();
-  if (!world.failed) world.phases.blackout();
-  if (!world.failed && world.phases.mustServe) actor?.afterBlackout?.();
+  if (hasSwitch(audit)) {
+    if (!world.failed) world.phases.heal();
+    actor?.finishSwitch?.();
+  } else {
+    if (!world.failed) world.phases.calm();
+    if (!world.failed && world.phases.mustServe) actor?.finish?.();
+    if (!world.failed) world.phases.blackout();
+    if (!world.failed && world.phases.mustServe) actor?.afterBlackout?.();
+  }
   world.otherOperations += actor?.operations ?? 0;
   world.features.push(featuresOf(world.options, actor?.features ?? []));
   if (!world.failed && profile === undefined) world.phases.steady();

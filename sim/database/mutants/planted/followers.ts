@@ -3,6 +3,7 @@ import type { Mutant } from '../mutant.ts';
 
 const TOOL = 'src/backup';
 const VIEWS = 'src/standby/views';
+const PROMOTION = 'src/server/features/promotion';
 
 export const FOLLOWER_MUTANTS: readonly Mutant[] = [
   {
@@ -46,5 +47,54 @@ export const FOLLOWER_MUTANTS: readonly Mutant[] = [
     file: `${TOOL}/changes/change_stream.ts`,
     find: '    yield* this.#options.sink.confirm();\n    if (this.#isInterrupted',
     replace: '    if (this.#isInterrupted',
+  },
+  {
+    name: 'fence-stays-open',
+    what: 'a primary that starts serves before it has asked its standbys',
+    file: `${PROMOTION}/standby_watch.ts`,
+    find: "      shards.fence.set('holding');\n",
+    replace: '',
+  },
+  {
+    name: 'successor-tells-nobody',
+    what: 'a promoted cluster waits until its old primary asks',
+    file: `${PROMOTION}/successor.ts`,
+    find: 'return ids.length === 0 ? null',
+    replace: 'return ids.length >= 0 ? null',
+  },
+  {
+    name: 'repair-skips-deleted-keys',
+    what: 'after a switch the change stream keeps the keys that only the lost writes had made',
+    file: `${TOOL}/changes/repair.ts`,
+    find: 'if (pass < start.pass) continue;',
+    replace: 'if (pass < start.pass || pass < earlier.length) continue;',
+  },
+  {
+    name: 'standby-never-expires',
+    what: 'nothing expires at a standby without its primary',
+    file: `${VIEWS}/standby.ts`,
+    find: 'group.passTime(overdueMs - this.overdueMs)',
+    replace: 'group.passTime(0)',
+  },
+  {
+    name: 'lag-from-the-end-of-a-cut',
+    what: "a standby's lag leaves out the round trips of its last cut",
+    file: `${TOOL}/follower/cluster_source.ts`,
+    find: 'pastMs ?? begunMs',
+    replace: 'pastMs ?? cut.timeMs',
+  },
+  {
+    name: 'lockout-ends-with-a-restart',
+    what: 'a standby that is locked out serves again after a restart',
+    file: 'src/standby/node/lockout.ts',
+    find: '    if (disk.exists(path)) this.onRefused(nowMs);\n',
+    replace: '',
+  },
+  {
+    name: 'standby-keeps-its-first-users',
+    what: 'a standby misses the changes of users after its first moment',
+    file: 'src/server/features/users/users.ts',
+    find: 'if (system === null) return;',
+    replace: 'if (system === null || this.wasConfirmed) return;',
   },
 ];

@@ -25,10 +25,12 @@ import { outcomeOf } from './outcome.ts';
 import { drawRace, type Racer } from './search_race.ts';
 import { PROXY_HOST, type SimProxy } from './sim_proxy.ts';
 import type { UnknownOutcomes } from './unknown_outcomes.ts';
-import { knownMachines, spell } from './wire.ts';
+import { advanceUntil, knownMachines, spell } from './wire.ts';
 
 /** If all clients were patient, none would send anything while a node is away. */
 const PATIENCES_MS = [100, 350, 1500];
+const CALM_PATIENCE_MS = 20_000;
+const ATTEMPTS_MAX = 20;
 const LONG_WATCH_MS = 700;
 const IMPATIENT_PERMILLE = 50;
 /** The share of a session's answers that the client ignores, and asks for again. */
@@ -50,6 +52,8 @@ export interface Audit extends Audited {
   readonly newGenerator: (latest: () => Draft) => Generator;
   readonly proxy: SimProxy | null;
   readonly unknownOutcomes: UnknownOutcomes;
+  /** The clients use these nodes of a promoted standby, and not the world's. A scenario does not list their requests. */
+  readonly successors?: readonly string[];
   /** Clients send nothing now. */
   readonly isQuiet: () => boolean;
   /** The calls that may be blocked, and about when they time out. */
@@ -123,7 +127,8 @@ export class AuditedClient {
     this.#random = audit.world.random.fork(name);
     this.#draws = this.#random.fork('batches');
     this.#network = audit.world.attachOutside(name);
-    this.#script = audit.world.options.audit === undefined ? null : audit.world.batchesOf<Request>(id);
+    const isListed = audit.world.options.audit !== undefined && audit.successors === undefined;
+    this.#script = isListed ? audit.world.batchesOf<Request>(id) : null;
     this.#idleMs = role === 'client' ? this.#random.pick([null, null, 1000, 1_000_000]) : null;
     const { requestMs, userPermille } = audit.options;
     if (role === 'client' && this.#random.chance(userPermille)) this.#rules = audit.generator.user();
@@ -168,6 +173,23 @@ export class AuditedClient {
     return exchanges.flatMap(({ call }) => call ?? []);
   }
 
+  /** For the calm, in which every request must get its answer. */
+  askUntilAnswered(requests: readonly Request[]): void {
+    const { world, successors } = this.#audit;
+    let left = requests;
+    for (let attempt = 1; left.length > 0 && !world.failed; attempt++) {
+      const nodes = successors?.map((_host, at) => at + 1) ?? world.inService().map(({ id }) => id);
+      const calls = this.ask(nodes[attempt % nodes.length], left);
+      advanceUntil(world, CALM_PATIENCE_MS, () => this.isIdle);
+      this.leave();
+      const open = calls.filter(({ end }) => end === null);
+      left = open.map(({ request }) => request);
+      if (left.length === 0) return;
+      if (attempt === ATTEMPTS_MAX) world.fail('liveness', `the calm has no answer to ${open[0]}`);
+      world.advance(world.options.timing.electionTimeoutMs);
+    }
+  }
+
   leave(): void {
     this.#line?.client.leave();
     this.#line = null;
@@ -193,7 +215,7 @@ export class AuditedClient {
     const node = this.#drawNode(this.#draws);
     const requests = this.#chased === null ? this.#drawPipeline(node) : this.#chase();
     const batch = { atUs: world.scheduler.nowUs, client: this.#id, node, requests };
-    world.record(batch);
+    if (this.#audit.successors === undefined) world.record(batch);
     return batch;
   }
 
@@ -231,7 +253,8 @@ export class AuditedClient {
   #drawNode(random = this.#random): number {
     if (this.#line?.client.isClosed === false && !random.chance(RECONNECT_PERMILLE)) return this.#line.node;
     if (this.#audit.proxy?.isStopped === false && random.chance(PROXY_PERMILLE)) return PROXY;
-    return random.pick(knownMachines(this.#audit.world)).id;
+    const { world, successors } = this.#audit;
+    return successors ? random.between(1, successors.length) : random.pick(knownMachines(world)).id;
   }
 
   #openSession(): void {
@@ -273,9 +296,12 @@ export class AuditedClient {
     const old = this.#line;
     if (old?.node === node && !old.client.isClosed && `${old.rules}` === `${rules}`) return old;
     if (this.#line !== null) this.leave();
-    const { world, oracle, proxy } = this.#audit;
+    const { world, oracle, proxy, successors } = this.#audit;
     // A scenario may have lost its proxy in shrinking.
-    const host = node === PROXY && proxy !== null ? PROXY_HOST : world.machine(node || 1).host;
+    const host =
+      node === PROXY && proxy !== null
+        ? PROXY_HOST
+        : (successors?.[node - 1] ?? world.machine(node || 1).host);
     const name = `${this.#name}-${++this.#lines}`;
     const line: Line = {
       node,
@@ -354,6 +380,7 @@ export class AuditedClient {
     if (
       call !== undefined &&
       reply instanceof ErrorReply &&
+      this.#audit.successors === undefined &&
       !this.#audit.unknownOutcomes.checkLostPieces(call, reply)
     ) {
       if (line.node === PROXY) this.#audit.proxy?.checkError(call, reply);

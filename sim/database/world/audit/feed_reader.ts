@@ -27,11 +27,13 @@ interface Feed {
   wasDropped: boolean;
 }
 
-/** When fields of a hash expire, the feed reports it again, at the revision of the sweep. */
+/** When fields of a hash expire, or a correction of the clocks moves a key's deadline, the feed reports it again, at the revision of the sweep. */
 export function isVersion(stored: Stored | undefined, revision: number): stored is Stored {
   if (stored === undefined) return false;
   return (
-    stored.revision === revision || (stored.revision < revision && stored.content instanceof TimedFields)
+    stored.revision === revision ||
+    (stored.revision < revision &&
+      (stored.content instanceof TimedFields || stored.restoredFrom !== undefined))
   );
 }
 

@@ -35,6 +35,7 @@ interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
   /** The share of runs without tiny memtables, chunks and slices, which cost most of the time. */
   readonly leanPermille: number;
   readonly subjects?: readonly string[];
+  readonly hasTwoRegions?: true;
 }
 
 const USUAL = {
@@ -84,6 +85,17 @@ const WEIGHTS: readonly Weights[] = [
     splitPermille: 600,
     subjects: ['bloom', 'cuckoo', 'count-min', 'top-k', 't-digest', 'series', 'keys', 'scans'],
   },
+  {
+    ...USUAL,
+    name: 'two-regions',
+    permille: 300,
+    stormMs: 6000,
+    nodes: [1, 3, 3],
+    clients: 3,
+    splitPermille: 400,
+    leanPermille: 900,
+    hasTwoRegions: true,
+  },
 ];
 const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, diskLostEveryMs: 0 };
 /** The longest interval that a node allows for this timeout, because heartbeats dominate a run with shards. */
@@ -109,6 +121,8 @@ const HISTORY_PERMILLE = 150;
 const REPAIRS_PERMILLE = 300;
 const REPEATED_SCRIPTS_PERMILLE = 400;
 const UPGRADE_PERMILLE = 100;
+/** A switch takes seconds, so the storm is long and its clients are slow. */
+const REGIONS_REQUEST_MS = 30;
 
 export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
   name: weights.name,
@@ -119,7 +133,27 @@ export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
   start: (world) => startAudit(world, world.options.audit ?? auditOf(weights, world.random.fork('audit'))),
 }));
 
+/** Drivers and the proxy would go on with the successor, and the oracle follows each call in one cluster. */
+function regionsOf({ clients, splitPermille }: Weights, random: SimRandom): AuditOptions {
+  return {
+    clients,
+    drivers: 0,
+    isSplit: random.chance(splitPermille),
+    requestMs: REGIONS_REQUEST_MS,
+    userPermille: random.pick([0, 600]),
+    hasFollowers: true,
+    secondRegion: random.pick([
+      'planned-switch',
+      'planned-switch',
+      'disaster',
+      'disaster',
+      'lockout',
+    ] as const),
+  };
+}
+
 function auditOf(weights: Weights, random: SimRandom): AuditOptions {
+  if (weights.hasTwoRegions) return regionsOf(weights, random);
   const atMs = random.between(1, weights.stormMs / 2);
   const upgrade = { atMs, isHeld: atMs % 2 === 0 };
   const audit: AuditOptions = {
@@ -147,7 +181,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
   const audit = auditOf(weights, random);
   const nodes = random.pick(weights.nodes);
   // The atlas damages a minority of all nodes. That is a minority of each shard only if it is one node.
-  const mayDamage = nodes <= 4 && random.chance(300);
+  const mayDamage = nodes <= 4 && random.chance(300) && !weights.hasTwoRegions;
   const isHarsh = random.chance(weights.harshPermille);
   const isLean = random.chance(weights.leanPermille);
   const isHasty = !isHarsh && random.chance(HASTY_PERMILLE);
@@ -187,7 +221,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
       ...surroundings,
       ownership: general.surroundings.ownership,
       // An archiver whose clock is far behind the nodes' prunes nothing.
-      ...(audit.hasHistory && !isHarsh && { wallClocks: 'together' }),
+      ...((audit.hasHistory || weights.hasTwoRegions) && !isHarsh && { wallClocks: 'together' }),
     },
     faults: {
       ...(random.chance(nodes === 1 ? 500 : 250) ? NO_FAULTS : faults),
@@ -246,6 +280,8 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
   const hasVectors = audit.generator.families.some((name) => WITH_VECTORS.includes(name));
   const indexes = hasVectors ? [new VectorIndexes(world)] : [];
   const history = options.hasHistory ? new ContinuousBackup(audit) : null;
+  const copies = options.hasFollowers && !options.secondRegion ? [new PlainCopy(audit, history)] : [];
+  const changes = options.hasFollowers ? new ChangeReader(audit, history) : null;
   return allOf(world, [
     ...upgrade,
     drivers,
@@ -253,12 +289,13 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
     ...cluster,
     ...backups,
     ...(history ? [history] : []),
-    ...(options.hasFollowers ? [PlainCopy, ChangeReader].map((Use) => new Use(audit, history)) : []),
+    ...copies,
+    ...(changes ? [changes] : []),
     ...(options.hasRepairs ? [startRepairs(audit)] : []),
     ...indexes,
     workload,
     ...indexes.map(({ pins }) => pins),
     // A promotion retires the cluster.
-    ...(options.hasFollowers ? [new Standby(workload, history)] : []),
+    ...(changes ? [new Standby(workload, history, changes)] : []),
   ]);
 }

@@ -7,7 +7,6 @@ import { setWitness } from '../../../../src/base/witness.ts';
 import { DATABASES, type Trait } from '../../model/command.ts';
 import { CHANNELS } from '../../model/commands/messages.ts';
 import { Generator } from '../../model/generator.ts';
-import type { Request } from '../../model/request.ts';
 import type { AuditOptions, WorldOptions } from '../options.ts';
 import { Oracle } from '../oracle/oracle.ts';
 import { readsOfAll } from '../oracle/reads_of_all.ts';
@@ -29,7 +28,6 @@ const FOLLOWER_MS_MIN = 100;
 const IDLE_SPELL_PERMILLE = 300;
 const RACE_PERMILLE = 600;
 const BUSY_EVENTS_MAX = 25_000;
-const ATTEMPTS_MAX = 20;
 const PATIENCE_MS = 20_000;
 
 export class AuditedWorkload implements Actor {
@@ -146,7 +144,9 @@ export class AuditedWorkload implements Actor {
     advanceUntil(world, PATIENCE_MS, () =>
       subscribers.every(({ firstSerial, line }) => firstSerial !== null || line.isClosed),
     );
-    this.#askUntilAnswered([{ database: DATABASES[0], action: ['PUBLISH', CHANNELS[0], LAST_MESSAGE] }]);
+    this.#reader.askUntilAnswered([
+      { database: DATABASES[0], action: ['PUBLISH', CHANNELS[0], LAST_MESSAGE] },
+    ]);
     // A node that has just started may close its first subscribers.
     const missing = (): number =>
       subscribers.filter(({ line, received }) => received.size === 0 && !line.isClosed).length;
@@ -155,23 +155,7 @@ export class AuditedWorkload implements Actor {
   }
 
   #readAll(): void {
-    this.#askUntilAnswered(readsOfAll(this.audit.oracle));
-  }
-
-  #askUntilAnswered(requests: readonly Request[]): void {
-    const { world } = this.audit;
-    let left = requests;
-    for (let attempt = 1; left.length > 0 && !world.failed; attempt++) {
-      const machines = world.inService();
-      const calls = this.#reader.ask(machines[attempt % machines.length].id, left);
-      advanceUntil(world, PATIENCE_MS, () => this.#reader.isIdle);
-      this.#reader.leave();
-      const open = calls.filter(({ end }) => end === null);
-      left = open.map(({ request }) => request);
-      if (left.length === 0) return;
-      if (attempt === ATTEMPTS_MAX) world.fail('liveness', `the calm has no answer to ${open[0]}`);
-      world.advance(world.options.timing.electionTimeoutMs);
-    }
+    this.#reader.askUntilAnswered(readsOfAll(this.audit.oracle));
   }
 }
 
@@ -180,7 +164,8 @@ function quietTimes({ random, scheduler, trace, options }: WorldState): () => bo
   const spells = random.fork('idle spell');
   const fromMs = spells.chance(IDLE_SPELL_PERMILLE) ? spells.between(1500, 3000) : Number.POSITIVE_INFINITY;
   const untilMs = fromMs + spells.pick([1200, 5000]);
-  const eventsMax = options.profile === undefined ? Number.POSITIVE_INFINITY : BUSY_EVENTS_MAX;
+  const eventsMax =
+    options.profile === undefined || options.audit?.secondRegion ? Number.POSITIVE_INFINITY : BUSY_EVENTS_MAX;
   return () =>
     (scheduler.nowUs >= 1000 * fromMs && scheduler.nowUs < 1000 * untilMs) || trace.count > eventsMax;
 }

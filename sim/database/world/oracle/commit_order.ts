@@ -86,6 +86,11 @@ export class CommitOrder implements Witness {
     if (request !== null) this.onCall(client, number, request);
   }
 
+  /** For a promoted cluster, whose shards no entry of its own has made. */
+  onBornSplit(): void {
+    this.#isSplit = true;
+  }
+
   onCall({ name }: { readonly name: string }, number: number, request: object): void {
     const call = this.senders.get(name)?.get(number);
     this.#link(request, call && [call]);

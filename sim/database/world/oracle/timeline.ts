@@ -106,6 +106,12 @@ export class Timeline {
     return [...new Set(shards)].map(({ first }) => first);
   }
 
+  /** For a promoted cluster, which begins with its predecessor's state. */
+  beginWith(records: Records, shards: readonly ShardTime[]): void {
+    this.#states[0] = { records, shards, atUs: 0 };
+    this.borders = shards.map(({ first }) => ({ first }));
+  }
+
   addBorder(first: number): void {
     const others = this.borders.filter((border) => border.first !== first);
     this.borders = [...others, { first }].sort((one, other) => one.first - other.first);

@@ -34,11 +34,13 @@ export interface Actor {
   finish?(): void;
   /** Called once the nodes are back from the blackout. */
   afterBlackout?(): void;
+  /** Called in place of those two in a world with a switch, whose cluster serves no more. */
+  finishSwitch?(): void;
 }
 
 /** The actors take their turns in this order, until a check fails. */
 export function allOf(world: WorldState, actors: readonly Actor[]): Actor {
-  const each = (turn: 'onCalm' | 'finish' | 'afterBlackout') => (): void => {
+  const each = (turn: 'onCalm' | 'finish' | 'afterBlackout' | 'finishSwitch') => (): void => {
     for (const actor of actors) if (!world.failed) actor[turn]?.();
   };
   return {
@@ -49,6 +51,7 @@ export function allOf(world: WorldState, actors: readonly Actor[]): Actor {
     onCalm: each('onCalm'),
     finish: each('finish'),
     afterBlackout: each('afterBlackout'),
+    finishSwitch: each('finishSwitch'),
   };
 }
 

@@ -1,6 +1,7 @@
 /**
  * A change stream that begins with a snapshot. At each of its moments, the keys that its events alone have built (`event_log.ts`) must be
- * the model's. After a gap the operator empties its directory and its target, as the error asks.
+ * the model's. After a gap the operator empties its directory and its target, as the error asks. After a switch the same holds for the
+ * successor's moments and model, from its first state on.
  */
 
 import { ChangeStream } from '../../../../../src/backup/changes/change_stream.ts';
@@ -28,6 +29,7 @@ import { differenceOf } from './expected_parts.ts';
 import { DIRECTORY, describe, drawTuning, Following } from './following.ts';
 import type { Life } from './outside_machine.ts';
 import type { RebuiltKey } from './rebuilt_keys.ts';
+import type { Successor } from './successor.ts';
 
 const WAIT_MS = 50;
 
@@ -40,6 +42,9 @@ export class ChangeReader implements Actor {
   #hasGap = false;
   #checked: Ends | null = null;
   #clocks: 'steady' | 'corrected' = 'steady';
+  #successor: Successor | null = null;
+  /** Its directory has the standby's addresses, so it needs no node of the old primary to find the successor. */
+  knowsStandby = false;
 
   constructor(audit: Audited, history: ContinuousBackup | null) {
     const following = new Following('changes', {
@@ -72,8 +77,18 @@ export class ChangeReader implements Actor {
     this.#following.onCalm();
   }
 
+  /** @param successor Null if it has no model. */
+  onSuccessor(successor: Successor | null): void {
+    this.#successor = successor;
+    if (successor === null) this.#following.abandon();
+  }
+
+  catchUp(): void {
+    this.#following.catchUp(this.#successor?.order);
+  }
+
   finish(): void {
-    this.#following.catchUp();
+    this.catchUp();
     this.#following.shutDown();
   }
 
@@ -102,7 +117,7 @@ export class ChangeReader implements Actor {
         if (life.isStopping) return;
         if (step === 'moment' && !isStored) following.onContact();
         // The snapshot has ended unless the step says so, and an idle history gives no further moment.
-        if (step !== 'snapshot') this.#check(follower, isServing);
+        if (step !== 'snapshot' && !stream.isInSnapshot) this.#check(follower, isServing);
         if (step !== 'none' && random.chance(checkpointPermille)) yield* stream.checkpoint();
       }
     } catch (error) {
@@ -115,7 +130,8 @@ export class ChangeReader implements Actor {
   }
 
   #beginAnew(): void {
-    this.#hasGap = false;
+    this.#hasGap = this.knowsStandby = false;
+    this.#following.newContact = this.#successor?.hosts[0] ?? null;
     this.#following.machine.disk.wipe();
     this.#log.clear();
     this.#following.forgetShown();
@@ -124,14 +140,21 @@ export class ChangeReader implements Actor {
   #check({ moment, replay }: Follower, isServing: boolean): void {
     const following = this.#following;
     if (moment === null || replay === null) return;
-    const { positions } = moment;
+    const { history, positions } = moment;
+    if (this.#successor !== null && history !== this.#successor.plan.history)
+      following.moveTo(this.#successor.order);
+    this.knowsStandby ||= (moment.standbys?.length ?? 0) > 0;
     if (isServing) following.onShown(positions);
     if (positions === this.#checked) return;
     this.#checked = positions;
     following.onReached(positions);
     // After a restart the target is ahead, until the stream has repeated its events.
-    const isAhead = [...this.#log.lastEvents.values()].some(({ position }) =>
-      positions.every(({ group, index }) => shardOfGroup(group) !== position.shard || index < position.index),
+    const isAhead = [...this.#log.lastEvents.values()].some(
+      ({ position }) =>
+        position.history === history &&
+        positions.every(
+          ({ group, index }) => shardOfGroup(group) !== position.shard || index < position.index,
+        ),
     );
     if (isAhead || !following.order.knows(positions)) return;
     const records = following.order.recordsAt(positions);

@@ -21,8 +21,8 @@ export class SinkFailure extends Error {}
 
 export class EventLog {
   rebuilt = new RebuiltKeys();
-  /** The last event of each shard. */
-  readonly lastEvents = new Map<number | null, ChangeEvent>();
+  /** The last event of each shard, by its history and first slot. */
+  readonly lastEvents = new Map<string, ChangeEvent>();
   /** The share of the sink's calls that fail. */
   failPermille = 0;
   readonly #fail: (what: string) => void;
@@ -86,12 +86,13 @@ export class EventLog {
 
   #add(event: ChangeEvent): void {
     const { id, position, transaction } = event;
-    const last = this.lastEvents.get(position.shard);
+    const shard = `${position.history} ${position.shard}`;
+    const last = this.lastEvents.get(shard);
     if (last !== undefined && compareIds(last.id, id) >= 0) this.#failAt(event, `it follows ${last.id}`);
-    if (last?.transaction !== transaction && this.#transactions.has(`${position.shard} ${transaction}`))
+    if (last?.transaction !== transaction && this.#transactions.has(`${shard} ${transaction}`))
       this.#failAt(event, `${last?.id} has interrupted its transaction`);
-    this.#transactions.add(`${position.shard} ${transaction}`);
-    this.lastEvents.set(position.shard, event);
+    this.#transactions.add(`${shard} ${transaction}`);
+    this.lastEvents.set(shard, event);
     this.#events.set(id, event);
     try {
       if (event.op !== 'drop') this.rebuilt.apply(event);

@@ -6,10 +6,14 @@
  * - In the calm the follower catches up. It is restarted only where an operator would have to.
  */
 
-import { ClusterSource } from '../../../../../src/backup/follower/cluster_source.ts';
+import {
+  ClusterSource,
+  type ClusterSourceOptions,
+} from '../../../../../src/backup/follower/cluster_source.ts';
 import { HistorySource } from '../../../../../src/backup/follower/history_source.ts';
 import { hasCode } from '../../../../../src/backup/history/history_store.ts';
 import type { ReplayOptions } from '../../../../../src/backup/restore/replay.ts';
+import { sometimes } from '../../../../../src/base/rare.ts';
 import { nodeSecrets } from '../../../../../src/io/node/secrets.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
 import type { SimRandom } from '../../../../env/random.ts';
@@ -35,15 +39,21 @@ export interface FollowingParts extends Partial<Pick<OutsideParts, 'explains' | 
   readonly program: (life: Life) => Steps<void>;
   /** What the follower says of itself, for the message if it does not catch up. */
   readonly status: () => unknown;
+  readonly access?: Pick<ClusterSourceOptions, 'login' | 'reportAs'>;
 }
 
 export class Following {
   readonly random: SimRandom;
-  readonly order: EntryOrder;
+  /** Of the cluster that it follows now. */
+  order: EntryOrder;
   readonly machine: OutsideMachine;
   /** Null if it follows the cluster itself. */
   readonly history: ContinuousBackup | null;
   isCalm = false;
+  /** The operator has given it this node of a promoted standby. */
+  newContact: string | null = null;
+  /** False once the world has too many entries to check, or the follower has been shut down. */
+  isOn = true;
   readonly #parts: FollowingParts;
   readonly #stopStorm: () => void;
   #shown: Ends | null = null;
@@ -66,22 +76,21 @@ export class Following {
       ...parts,
       explains: (error) => this.#explains(error),
     });
-    const faultPermille = random.pick([0, 100, 300, 600]);
+    // A switch needs a standby that has got somewhere.
+    const isEarly = world.options.audit?.secondRegion !== undefined;
+    const faultPermille = random.pick(isEarly ? [0, 30, 100, 200] : [0, 100, 300, 600]);
     // A follower that starts late finds tables, and not only a log.
-    const fromMs = random.pick([0, random.below(world.stormMs / 2 + 1)]);
+    const fromMs = isEarly
+      ? random.between(400, 1000)
+      : random.pick([0, random.below(world.stormMs / 2 + 1)]);
     this.#stopStorm = repeat(world, STEP_MS, (nowMs) => {
-      if (this.order.size > ENTRIES_MAX) this.#abandon();
+      if (this.order.size > ENTRIES_MAX) this.abandon();
       else if (nowMs >= fromMs) this.machine.step(faultPermille);
     });
   }
 
   get features(): string[] {
     return [`${this.machine.name} of a ${this.history === null ? 'cluster' : 'history'}`];
-  }
-
-  /** False once the world has too many entries to check, or the follower has been shut down. */
-  get isOn(): boolean {
-    return this.#parts.audit.oracle.commitOrder.watchers.has(this.order);
   }
 
   sourceOf(
@@ -96,13 +105,14 @@ export class Following {
       return new HistorySource({ objects, clock, history: null, startMs, intervalMs });
     }
     const contact = random.pick(this.isCalm ? world.inService() : knownMachines(world));
-    this.#onlyContact = contact;
+    this.#onlyContact = this.newContact === null ? contact : null;
     return new ClusterSource({
+      ...this.#parts.access,
       clock,
       network,
       intervalMs,
       secrets: nodeSecrets,
-      from: { host: contact.host, port: PORT },
+      from: { host: this.newContact ?? contact.host, port: PORT },
       bytesPerSecond: random.pick([200_000, 10_000_000]),
     });
   }
@@ -118,6 +128,14 @@ export class Following {
     const last = this.#shown ?? [];
     if (!covers(positions, last)) this.fail(`goes back from ${describe(last)} to ${describe(positions)}`);
     this.#shown = positions;
+  }
+
+  /** Its moments are those of the successor from now on. */
+  moveTo(order: EntryOrder): void {
+    if (order === this.order) return;
+    sometimes("a follower shows a successor's moment");
+    this.order = order;
+    this.forgetShown();
   }
 
   forgetShown(): void {
@@ -138,11 +156,11 @@ export class Following {
     this.isCalm = true;
     this.#stopStorm();
     // `finish` is not called if the cluster has lost its majority.
-    if (this.#parts.audit.world.options.damage === 'unrecoverable') this.#abandon();
+    if (this.#parts.audit.world.options.damage === 'unrecoverable') this.abandon();
   }
 
   /** Waits until it shows all that its source has. Returns whether it does. */
-  catchUp(): boolean {
+  catchUp(order = this.order): boolean {
     const { world } = this.#parts.audit;
     const toUs = this.history === null ? world.scheduler.nowUs : this.history.caughtUpToUs;
     if (!this.isOn || toUs === null) return false;
@@ -154,7 +172,7 @@ export class Following {
       this.machine.heal();
       if (this.#onlyContact !== null && !world.inService().includes(this.#onlyContact)) this.machine.start();
       world.advance(STEP_MS);
-      problem = this.#shown === null ? 'is none' : this.order.problemOf(this.#shown, toUs);
+      problem = this.#shown === null ? 'is none' : order.problemOf(this.#shown, toUs);
       if (problem === null) return true;
       if (this.#hasAskedToChoose || this.#asksToChoose(status())) return false;
     }
@@ -165,7 +183,7 @@ export class Following {
 
   shutDown(): void {
     if (this.isOn && !this.#parts.audit.world.failed) this.machine.shutDown();
-    this.#abandon();
+    this.abandon();
   }
 
   fail(what: string): void {
@@ -185,7 +203,8 @@ export class Following {
     return asks;
   }
 
-  #abandon(): void {
+  abandon(): void {
+    this.isOn = false;
     this.#stopStorm();
     this.machine.process.crash();
     this.#parts.audit.oracle.commitOrder.watchers.delete(this.order);

@@ -57,6 +57,7 @@ export class OutsideMachine {
   /** Null once the program has ended. */
   #life: Life | null = null;
   #lives = 0;
+  #mayDiskFail = true;
 
   constructor(name: string, parts: OutsideParts) {
     const { scheduler, trace, options } = parts.world;
@@ -66,7 +67,7 @@ export class OutsideMachine {
     this.#random = random;
     this.process = new SimProcess(name, scheduler);
     this.process.onPanic = (error) => this.#fail(`${error.stack}`);
-    this.process.onCrashInside = () => this.#cutPower();
+    this.process.onCrashInside = () => this.cutPower();
     this.process.crash();
     this.disk = new SimDisk({
       scheduler,
@@ -105,15 +106,18 @@ export class OutsideMachine {
     const routes = hosts.map((host) => (random.chance(500) ? [name, host] : [host, name]));
     const after = random.between(1, random.pick([3, 30]));
     this.#parts.world.note(`fault of ${name}`);
+    const diskErrors = [
+      () => disk.fill(random.pick([0, 500, 5000])),
+      () => disk.lack(random.pick(['space-at-sync', 'descriptors'])),
+      () => disk.failSync({ after, seen: random.pick(['at-crash', 'at-once']) }),
+      () => (random.chance(500) ? disk.failRead({ after }) : disk.failWrite({ after })),
+    ];
     random.pick([
       ...Array<() => void>(4).fill(() => this.crash()),
       () => this.#askToStop(),
       () => process.pause(),
-      () => disk.fill(random.pick([0, 500, 5000])),
-      () => disk.lack(random.pick(['space-at-sync', 'descriptors'])),
       () => disk.setSickness({ of: 'any', delayUs: random.pick([20_000, Number.POSITIVE_INFINITY]) }),
-      () => disk.failSync({ after, seen: random.pick(['at-crash', 'at-once']) }),
-      () => (random.chance(500) ? disk.failRead({ after }) : disk.failWrite({ after })),
+      ...(this.#mayDiskFail ? diskErrors : []),
       () => this.#clock.jumpWallMs(random.between(-1, 1) * random.pick([500, DAY_MS])),
       () => routes.map(([from, to]) => network.resetConnections(from, to)),
       () => routes.map(([from, to]) => network.block(from, to)),
@@ -125,7 +129,12 @@ export class OutsideMachine {
   crash(): void {
     const random = this.#random;
     const inside = (): void => this.disk.crashInsideAfter(random.between(1, random.pick([3, 30])));
-    random.pick([inside, inside, () => this.#cutPower(), () => this.process.crash()])();
+    random.pick([inside, inside, () => this.cutPower(), () => this.process.crash()])();
+  }
+
+  cutPower(): void {
+    this.process.crash();
+    this.disk.crash();
   }
 
   /** The program ends its process after an error, without closing anything. */
@@ -133,6 +142,16 @@ export class OutsideMachine {
     const { generation } = this.process;
     this.checkError(error);
     this.#parts.world.scheduler.soon(() => this.process.generation === generation && this.process.crash());
+  }
+
+  /** For a member of a cluster, since no atlas keeps the damage to a minority here. */
+  endDiskErrors(): void {
+    this.#mayDiskFail = false;
+    this.disk.heal();
+  }
+
+  wallMs(): number {
+    return this.#clock.wallMs();
   }
 
   setWallMs(wallMs: number): void {
@@ -199,11 +218,6 @@ export class OutsideMachine {
       life.isStopping = true;
       life.onStop();
     });
-  }
-
-  #cutPower(): void {
-    this.process.crash();
-    this.disk.crash();
   }
 
   #endLastingFaults(): void {

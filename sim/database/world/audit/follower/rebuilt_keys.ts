@@ -59,7 +59,9 @@ export class RebuiltKeys {
     const old = this.keys.get(name);
     const isNew = op === 'snapshot' || op === 'create';
     if (old?.isContinued === true) expectSame('the op of a further piece', op, 'update');
-    else expectSame('the expiry before', expiresBeforeMs, old?.expiresAtMs ?? null);
+    // After a switch, a collection replaces the key whatever it was.
+    else if (event.cause !== 'switch' || op !== 'create')
+      expectSame('the expiry before', expiresBeforeMs, old?.expiresAtMs ?? null);
     if (op === 'snapshot' || !isNew)
       expectSame('the type', op === 'snapshot' ? null : type, old?.type ?? null);
     if (before !== null) expectSame('the value before', textOf(before), old?.value ?? null);

@@ -14,25 +14,27 @@ import type { Steps } from '../../../../../src/io/steps.ts';
 import { NO_JOURNAL } from '../../../../../src/kv/journal.ts';
 import { StateMachine } from '../../../../../src/kv/state_machine.ts';
 import { Node, type NodeOptions } from '../../../../../src/server/node/node.ts';
+import { StandbyFiles } from '../../../../../src/standby/node/standby_files.ts';
 import { runStandbyNode } from '../../../../../src/standby/node/standby_node.ts';
 import { standbyOf } from '../../../../../src/standby/views/open_front.ts';
 import type { Standby } from '../../../../../src/standby/views/standby.ts';
+import type { Plan } from '../../../../../src/wire/backup/promotion.ts';
 import { simSecrets } from '../../../../env/secrets.ts';
 import type { Stored } from '../../../model/database.ts';
 import { DATA } from '../../lifecycle.ts';
 import { PORT } from '../../members.ts';
 import { type ShardTime, shardAt } from '../../oracle/timeline.ts';
 import { restoredNodeOptions } from '../../restored.ts';
-import type { Audited } from '../audited.ts';
-import type { ContinuousBackup } from '../history/continuous_backup.ts';
 import type { Ends } from '../history/entry_order.ts';
 import { differencesIn } from '../history/restored_keys.ts';
 import { SimWorkers } from '../sim_workers.ts';
-import { describe, Following } from './following.ts';
+import { describe, Following, type FollowingParts } from './following.ts';
 import type { Life } from './outside_machine.ts';
+import type { RegionLink } from './region_link.ts';
 
 /** No address, so that a promotion must be given the primary's. */
 const SOURCE_NAME = 'simulated/primary';
+const ROUNDING_MS = 2;
 
 export interface ShownMoment {
   readonly positions: Ends;
@@ -42,9 +44,8 @@ export interface ShownMoment {
   readonly isOverdue: boolean;
 }
 
-export interface StandbyParts {
-  readonly audit: Audited;
-  readonly history: ContinuousBackup | null;
+export interface StandbyParts extends Pick<FollowingParts, 'audit' | 'history' | 'access'> {
+  readonly link: RegionLink;
   /** All nodes of the standby. A standalone server has none. */
   readonly peers: readonly Address[];
 }
@@ -54,7 +55,15 @@ export class StandbyMachine {
   readonly following: Following;
   /** In all its runs, oldest first. */
   readonly shown: ShownMoment[] = [];
+  /** It is bound to a promotion, and is no standby any more. */
+  isPromoted = false;
+  /** Called once, before it starts as a member. */
+  onPromoted: (plan: Plan) => void = () => {};
+  /** Called whenever it has started as a member. */
+  onMember: (node: Node) => void = () => {};
   readonly #parts: StandbyParts;
+  /** The least and the most that its wall clock or a primary's has ever been ahead of the true time. */
+  readonly #aheadMs = { min: Number.POSITIVE_INFINITY, max: Number.NEGATIVE_INFINITY };
   /** The front, or the member, and the run of the process that has opened it. */
   #opened: { readonly node: Node; readonly generation: number } | null = null;
 
@@ -70,6 +79,25 @@ export class StandbyMachine {
 
   get node(): Node | null {
     return this.#opened?.generation === this.following.machine.process.generation ? this.#opened.node : null;
+  }
+
+  /** Call it more often than a clock can jump. */
+  readClocks(): void {
+    const { machines, scheduler } = this.#parts.audit.world;
+    for (const clock of [this.following.machine, ...machines.map((machine) => machine.clock)]) {
+      const ms = clock.wallMs() - scheduler.nowUs / 1000;
+      this.#aheadMs.min = Math.min(this.#aheadMs.min, ms);
+      this.#aheadMs.max = Math.max(this.#aheadMs.max, ms);
+    }
+  }
+
+  /** The least lag that any of those clocks could give its latest moment at that time. A history has its archiver's clock. */
+  leastLagMs(atUs: number): number {
+    const [{ order, history }, last] = [this.following, this.shown.at(-1)];
+    if (history !== null || last === undefined) return 0;
+    this.readClocks();
+    const sinceUs = Math.min(order.outdatedAtUs(last.positions), this.#parts.link.cutAtUs(this.address.host));
+    return (atUs - sinceUs) / 1000 - (this.#aheadMs.max - this.#aheadMs.min) - ROUNDING_MS;
   }
 
   *#run(life: Life): Steps<void> {
@@ -91,7 +119,11 @@ export class StandbyMachine {
         openSource: (opened) => clock.later(() => opened({ ok: true, value: this.following.sourceOf(life) })),
         compressions: [],
         setAside: '',
-        clear: () => clear(disk),
+        clear: () => {
+          const stage = machine.look(() => new StandbyFiles(disk, DATA).readStage());
+          if (stage?.name === 'committed') this.#commit(stage.plan);
+          clear(disk);
+        },
         onFront: (front) => {
           this.#watch(standbyOf(front));
           onOpen(front);
@@ -99,13 +131,22 @@ export class StandbyMachine {
         onPromoted: () => {
           const place = restoredNodeOptions({ disk: machine.disk, host: machine.name });
           life.onStop = () => {};
-          Node.open({ ...options, id: 1, members: [], ...place, onFailure }, (opened) =>
-            opened.ok ? onOpen(opened.value) : onFailure(opened.error),
-          );
+          Node.open({ ...options, id: 1, members: [], ...place, onFailure }, (opened) => {
+            if (!opened.ok) return onFailure(opened.error);
+            this.onMember(opened.value);
+            onOpen(opened.value);
+          });
         },
         onFailure,
       });
     };
+  }
+
+  #commit(plan: Plan): void {
+    if (this.isPromoted) return;
+    this.isPromoted = true;
+    this.following.machine.endDiskErrors();
+    this.onPromoted(plan);
   }
 
   #optionsOf(life: Life): Omit<NodeOptions, 'id' | 'members' | 'onFailure'> & { readonly listen: Address } {
@@ -151,7 +192,7 @@ export class StandbyMachine {
     standby.show = function* (copy, moment) {
       const positions = [...copy.groups].map(([group, { store }]) => ({ group, index: store.appliedIndex }));
       yield* show(copy, moment);
-      if (standby.moment !== moment) return;
+      if (standby.moment !== moment || !following.isOn) return;
       // The first may come from its own disk.
       if (++shows > 1) following.onContact();
       onShown(positions);

@@ -1,6 +1,7 @@
 /**
  * Sends the generator's requests to one node of a standby, in pipelines. A write must get READONLY. Any other reply must be the model's at
  * one moment that the node has shown between the request and the reply, in all shards, and at no earlier one than the reply before.
+ * It may log in as a user with limited rights, and `MAXAGE` bounds the moment's true age.
  */
 
 import { sometimes } from '../../../../../src/base/rare.ts';
@@ -12,10 +13,11 @@ import { Draft, TIMELESS } from '../../../model/database.ts';
 import type { Generator } from '../../../model/generator.ts';
 import { bytesOf, describe, ErrorReply, matches, type Reply, replyOf } from '../../../model/reply.ts';
 import { commandsIn, hasTrait, isWords, type Request, wireOf } from '../../../model/request.ts';
+import { loginOf, Rights } from '../../../model/rights.ts';
 import { parse } from '../../../model/table.ts';
 import { LineClient } from '../../clients/line_client.ts';
 import { Call } from '../../oracle/call.ts';
-import { executeAt, mayFindSomeStrings } from '../../oracle/explain.ts';
+import { executeAt, mayFindSomeStrings, refusalOf } from '../../oracle/explain.ts';
 import { type ShardTime, shardAt, slotOfKey } from '../../oracle/timeline.ts';
 import type { Audit } from '../audited_client.ts';
 import { outcomeOf } from '../outcome.ts';
@@ -25,6 +27,8 @@ import type { ShownMoment, StandbyMachine } from './standby_machine.ts';
 const PATIENCE_US = 1_500_000;
 /** A standby takes no lower bound. */
 const MAX_AGE_MS_MIN = 100;
+/** The share of pipelines that the user of the last write sends. */
+const USER_PERMILLE = 500;
 const PIPELINE_MAX = 6;
 /** The generator mostly draws writes. This share of them is sent. */
 const WRITE_PERMILLE = 100;
@@ -73,8 +77,11 @@ export class StandbyReader {
   }
 
   step(): void {
-    if (this.isWaiting || this.#standby.node?.standby == null) return;
-    this.ask(Array.from({ length: this.#random.between(1, PIPELINE_MAX) }, () => this.#draw()).flat());
+    if (this.isWaiting || this.#standby.isPromoted || this.#standby.node?.standby == null) return;
+    const { rules } = (this.#random.chance(USER_PERMILLE) && this.#audit.oracle.lastWriter?.request) || {};
+    const requests = Array.from({ length: this.#random.between(1, PIPELINE_MAX) }, () => this.#draw()).flat();
+    const mayUse = requests.every(({ database }) => Rights.of(rules).mayUse(database));
+    this.ask(rules && mayUse ? requests.map((request) => ({ ...request, rules })) : requests);
   }
 
   /** @returns the requests that have no answer yet, which are fewer as answers arrive. */
@@ -87,16 +94,24 @@ export class StandbyReader {
       call: new Call(this.#name, request, 0, world.scheduler.nowUs, null),
       commands: [['ERRORS', 'CODES'], ['SELECT', `${request.database}`], ...wireOf(request)],
     }));
-    const text = encode(exchanges.flatMap(({ commands }) => commands));
+    const rules = requests[0]?.rules;
+    let login = rules ? loginOf(rules).slice(1) : [];
+    const text = encode([...login, ...exchanges.flatMap(({ commands }) => commands)]);
     this.leave();
     const line = new LineClient(this.#network, this.#standby.address.host, bytesOf(text));
     line.onData = () => {
+      // The moment may lack the user, and the requests are then the default user's.
+      if (login.length > 0 && line.answers.length > 0) {
+        login = [];
+        if (replyOf(line.answers.splice(0, 1)[0]) instanceof ErrorReply) exchanges.length = 0;
+      }
       while (line.answers.length >= (exchanges[0]?.commands.length ?? Number.NaN)) {
         const [{ call, commands }] = exchanges.splice(0, 1);
         const replies = line.answers.splice(0, commands.length).map(replyOf);
         const reply = replies.find((one) => one instanceof ErrorReply) ?? replies.at(-1) ?? null;
         if (!this.#isAnswer(call, reply, serving)) continue;
         open.delete(call.request);
+        this.#checkAge(call, reply);
         this.#unjudged.push({ call, reply, from, to: this.#standby.shown.length - 1 });
       }
       if (exchanges.length === 0) line.leave();
@@ -149,6 +164,13 @@ export class StandbyReader {
     return outcomeOf(this.#audit, call, reply) === 'answered';
   }
 
+  #checkAge(call: Call, reply: Reply): void {
+    const { level } = call.request;
+    if (typeof level !== 'number' || reply instanceof ErrorReply) return;
+    const lagMs = this.#standby.leastLagMs(call.startUs);
+    if (lagMs > level) this.#standby.following.fail(`answers ${call}\nwith a moment that is ${lagMs} ms old`);
+  }
+
   #judgeKnown(): void {
     const { shown, following } = this.#standby;
     while (this.#unjudged.length > 0 && following.isOn) {
@@ -163,10 +185,17 @@ export class StandbyReader {
     const { shown, following } = this.#standby;
     const { action } = call.request;
     this.checked++;
+    const refusal = refusalOf(call);
+    if (refusal !== null && matches(refusal, reply)) {
+      sometimes("a standby applies a user's rights");
+      return;
+    }
     if (hasWrite(action) && describe(reply).includes('READONLY')) {
       sometimes('a standby refuses a write');
       return;
     }
+    if (refusal !== null)
+      following.fail(`answers ${call}\nwith ${describe(reply)}\nthough its user may not do that`);
     const { oracle } = this.#audit;
     const answers = new Set<string>();
     call.indexedStrings = oracle.indexedStringsSince(0);

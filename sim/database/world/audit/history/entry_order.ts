@@ -141,7 +141,17 @@ export class EntryOrder implements LogWatcher {
 
   /** A cut may have committed entries that no replica has applied yet. The model does not know their effect until then. */
   knows(ends: Ends): boolean {
-    return ends.every(({ group, index }) => index <= (this.#lastOf.get(group) ?? 0));
+    return ends.every(({ group, index }) => index <= this.lastIndexOf(group));
+  }
+
+  lastIndexOf(group: number): number {
+    return this.#lastOf.get(group) ?? 0;
+  }
+
+  /** When the cut became outdated. Infinite if it has all entries. */
+  outdatedAtUs(ends: Ends): number {
+    const isInside = insideOf(ends);
+    return this.#applied.find((entry) => !isInside(entry))?.appliedAtUs ?? Number.POSITIVE_INFINITY;
   }
 
   /** The time of each shard after the entries of the cut, in slot order. */
