@@ -306,7 +306,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     name: 'backup-at-applied-index',
     what: 'a backup claims entries that were applied during the flush',
     file: 'src/server/features/backup/backup_source.ts',
-    find: 'const { flushedIndex: index } = backup.held;',
+    find: 'const { flushedIndex: index } = held;',
     replace: 'const index = group.store.appliedIndex;',
   },
   {
