@@ -106,7 +106,7 @@ export class Standby implements Actor {
         for (const probe of this.#probes) probe.step();
       }),
     ];
-    if (region) this.#startRegion(random.below(world.stormMs / 2 + 1));
+    if (region) this.#startRegion(random.below(world.stormMs / 4 + 1));
     // A standby's own log is no oracle's.
     setWitness(
       routed(() => {
@@ -178,13 +178,15 @@ export class Standby implements Actor {
     this.#shutDown();
   }
 
-  /** @param atMs The region's event comes no sooner. */
-  #startRegion(atMs: number): void {
+  /** @param afterMs The standby follows for this long before the region's event. */
+  #startRegion(afterMs: number): void {
     const world = this.#world;
+    let atMs: number | null = null;
     this.#link.startStorm();
     this.#stopStorm = repeat(world, STEP_MS, (nowMs) => {
       this.#accounts.step();
-      if (nowMs < atMs || this.#promotion !== null || !this.#maySwitch()) return;
+      if (this.#maySwitch()) atMs ??= nowMs + afterMs;
+      if (atMs === null || nowMs < atMs || this.#promotion !== null) return;
       if (hasSwitch(world.options.audit)) this.#promote();
       else this.#accounts.lockOut();
     });
