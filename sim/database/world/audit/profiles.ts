@@ -89,7 +89,7 @@ const WEIGHTS: readonly Weights[] = [
     ...USUAL,
     name: 'two-regions',
     permille: 300,
-    stormMs: 6000,
+    stormMs: 7000,
     nodes: [1, 3, 3],
     clients: 3,
     splitPermille: 400,

@@ -50,6 +50,8 @@ export class Accounts {
 
   readonly login = (): readonly [string, string] => ['copier', this.#password];
 
+  readonly hasLogin = (): boolean => this.#copier.stored !== '';
+
   step(): void {
     const [{ scheduler }, random, copier] = [this.#world, this.#random, this.#copier];
     if (this.#line?.isClosed === false && scheduler.nowUs < this.#askedAtUs + PATIENCE_US) return;

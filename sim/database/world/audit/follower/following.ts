@@ -39,6 +39,8 @@ export interface FollowingParts extends Partial<Pick<OutsideParts, 'explains' | 
   readonly program: (life: Life) => Steps<void>;
   /** What the follower says of itself, for the message if it does not catch up. */
   readonly status: () => unknown;
+  /** It starts only then. */
+  readonly mayStart?: () => boolean;
   readonly access?: Pick<ClusterSourceOptions, 'login' | 'reportAs'>;
 }
 
@@ -80,12 +82,10 @@ export class Following {
     const isEarly = world.options.audit?.secondRegion !== undefined;
     const faultPermille = random.pick(isEarly ? [0, 30, 100, 200] : [0, 100, 300, 600]);
     // A follower that starts late finds tables, and not only a log.
-    const fromMs = isEarly
-      ? random.between(400, 1000)
-      : random.pick([0, random.below(world.stormMs / 2 + 1)]);
+    const fromMs = isEarly ? 0 : random.pick([0, random.below(world.stormMs / 2 + 1)]);
     this.#stopStorm = repeat(world, STEP_MS, (nowMs) => {
       if (this.order.size > ENTRIES_MAX) this.abandon();
-      else if (nowMs >= fromMs) this.machine.step(faultPermille);
+      else if (nowMs >= fromMs && parts.mayStart?.() !== false) this.machine.step(faultPermille);
     });
   }
 

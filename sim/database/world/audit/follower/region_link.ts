@@ -7,7 +7,7 @@ import { repeat } from '../../profiles/profile.ts';
 import type { WorldState } from '../../state.ts';
 
 const STEP_MS = 100;
-const DELAYS_MS = [1, 20, 100];
+const DELAYS_MS = [1, 20, 20, 100];
 /** The longest outage lets keys expire by the standby's own clock. */
 const OUTAGES_MS = [0, 0, 300, 2000, 6000];
 
@@ -25,14 +25,17 @@ export class RegionLink {
     this.#hosts = hosts;
   }
 
-  startStorm(): void {
+  /** @param hasBase The outage comes only afterwards, or few switches would begin in the storm. */
+  startStorm(hasBase: () => boolean): void {
     const world = this.#world;
     const random = world.random.fork('regions');
-    const [delayMs, fromMs] = [random.pick(DELAYS_MS), random.below(world.stormMs / 2 + 1)];
-    const untilMs = fromMs + random.pick(OUTAGES_MS);
+    const [delayMs, lengthMs] = [random.pick(DELAYS_MS), random.pick(OUTAGES_MS)];
+    let fromMs: number | null = null;
     this.#stopStorm = repeat(world, STEP_MS, (nowMs) => {
       for (const [from, to] of this.#routes()) world.network.delay(from, to, 1000 * delayMs);
-      if (nowMs >= untilMs) this.#endOutage();
+      if (!hasBase()) return;
+      fromMs ??= nowMs + random.below(world.stormMs / 4 + 1);
+      if (nowMs >= fromMs + lengthMs) this.#endOutage();
       else if (nowMs >= fromMs && this.#cutAtUs.size === 0) {
         this.cut();
         this.#isOutage = true;

@@ -78,7 +78,13 @@ export class Standby implements Actor {
         login: accounts.login,
         reportAs: { use: 'standby', name, life: 'permanent' },
       } as const;
-      return new StandbyMachine(name, { audit, history, peers, link, ...(region && { access }) });
+      return new StandbyMachine(name, {
+        audit,
+        history,
+        peers,
+        link,
+        ...(region && { access, mayStart: accounts.hasLogin }),
+      });
     });
     this.#readers = this.#machines.map((machine) => new StandbyReader(audit, machine));
     this.#probes = this.#machines.map((machine) => new StandbyProbe(world, machine, accounts));
@@ -182,7 +188,7 @@ export class Standby implements Actor {
   #startRegion(afterMs: number): void {
     const world = this.#world;
     let atMs: number | null = null;
-    this.#link.startStorm();
+    this.#link.startStorm(() => atMs !== null);
     this.#stopStorm = repeat(world, STEP_MS, (nowMs) => {
       this.#accounts.step();
       if (this.#maySwitch()) atMs ??= nowMs + afterMs;

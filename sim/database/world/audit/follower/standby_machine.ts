@@ -44,7 +44,7 @@ export interface ShownMoment {
   readonly isOverdue: boolean;
 }
 
-export interface StandbyParts extends Pick<FollowingParts, 'audit' | 'history' | 'access'> {
+export interface StandbyParts extends Pick<FollowingParts, 'audit' | 'history' | 'access' | 'mayStart'> {
   readonly link: RegionLink;
   /** All nodes of the standby. A standalone server has none. */
   readonly peers: readonly Address[];
