@@ -153,6 +153,7 @@ export class Standby implements Actor {
     for (const [at, hasCaughtUp] of haveCaughtUp.entries()) if (hasCaughtUp) this.#readAll(at);
     this.#isPromotedLater &&= !haveCaughtUp.includes(false) && !atlas.isAnyInjured;
     if (!this.#isPromotedLater) this.#shutDown();
+    if (this.#world.options.audit?.secondRegion) this.#forget();
   }
 
   afterBlackout(): void {
@@ -278,6 +279,18 @@ export class Standby implements Actor {
     if (this.#promotion?.isPrimaryDown === true && this.#link.cutAtUs(PROMOTER) <= world.scheduler.nowUs)
       return;
     for (const machine of world.inService()) if (!machine.process.alive) world.lifecycle.boot(machine);
+  }
+
+  /** A node that starts would wait for the stopped standby, longer than the later checks allow. */
+  #forget(): void {
+    const world = this.#world;
+    const commands = this.#machines.map(({ address }) => ['BACKUP', 'FORGET', address.host]);
+    const isForgotten = (): boolean =>
+      world.inService().every(({ host, node }) => {
+        askNow(world, host, ...commands);
+        return node?.internals.shards.standbys.length === 0;
+      });
+    if (!this.#healUntil(SETTLE_MS, isForgotten)) this.#fail('is not forgotten');
   }
 
   #endWatch(): void {
