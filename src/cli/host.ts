@@ -8,7 +8,6 @@ import { hostname, machine, release, totalmem, type } from 'node:os';
 import { formatAddress, isSameAddress, parseAddress, parseHost, storedAddress } from '../base/address.ts';
 import { setDefectReporter } from '../base/defects.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
-import type { Retirement } from '../base/retirement.ts';
 import { assertComplete } from '../directory/paths.ts';
 import { defectLog } from '../io/defect_log.ts';
 import type { LogLevel } from '../io/logger.ts';
@@ -256,17 +255,12 @@ function standbyNameOf({ hasPeers }: Host, self: Address): string {
 }
 
 /** Makes the retired node a standby of its successor. */
-async function followSuccessorOf(
-  host: Host,
-  { node, release }: OpenNode,
-  own: Address,
-  retirement: Retirement,
-): Promise<void> {
+async function followSuccessorOf(host: Host, { node, release }: OpenNode, own: Address): Promise<void> {
   const { flags = {}, logger, admin } = host;
   const { followSuccessor } = await import('../standby/node/former_primary.ts');
   const { standbySourceOf } = await import('./standby_source.ts');
   const name = standbyNameOf(host, own);
-  followSuccessor(node, retirement, {
+  followSuccessor(node, {
     openSource: (successor, done) =>
       void standbySourceOf(flagsToFollow(flags, successor), name).then(
         ({ source }) => done({ ok: true, value: source }),
@@ -392,9 +386,7 @@ async function openNode(host: Host, start: Start): Promise<OpenNode> {
     endBudget();
     process.off('uncaughtExceptionMonitor', onDefect);
   };
-  node.whenReplaced(
-    (retirement) => void followSuccessorOf(host, { node, release }, ownAddressOf(start), retirement),
-  );
+  node.whenReplaced(() => void followSuccessorOf(host, { node, release }, ownAddressOf(start)));
   return { node, release };
 }
 

@@ -16,6 +16,7 @@ import { given } from './given.ts';
 import { type CommonHostOptions, type HostOptions, type Start, startNode } from './host.ts';
 import { type Identity, readIdentity } from './identity.ts';
 import { checkPeerTls } from './security_flags.ts';
+import { isFormerPrimary } from './standby_settings.ts';
 
 export interface NodeCommand
   extends Omit<CommonHostOptions, 'directory' | 'listen' | 'asPrimary' | 'hasPeers'> {
@@ -54,6 +55,8 @@ export function hostOptionsOf(command: NodeCommand): HostOptions {
     const place = flags.discover === true ? findAmongMembers(all, self) : positionAmongMembers(all, self);
     return { ...common, type: 'standby', self: all[place] ?? self, peers: all };
   }
+  // It has no identity any more, and `--peers` may never have listed it. Its directory names its peers.
+  if (!command.clear && isFormerPrimary(directory)) return { ...common, type: 'joined', self, via: null };
   const startOf = (joined: Identity | null, address: Address): Start => {
     if (join !== '' || joined !== null) {
       assertStoredAddress(joined, self, directory);

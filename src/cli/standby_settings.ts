@@ -1,6 +1,6 @@
 /** Declares and checks the options of `--standby-of`, and keeps a standby's directory from being used without it. */
 
-import { rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
 import { EnvelopeError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
@@ -84,10 +84,13 @@ export function assertNoStandby(disk: Pick<Disk, 'exists'>, directory: string): 
   );
 }
 
-/** Null unless the directory's node has become a standby by itself. */
+/** Whether the directory's node has become a standby by itself. */
+export function isFormerPrimary(directory: string): boolean {
+  return [STAGE_FILE, FORMER_FILE].every((name) => existsSync(`${directory}/${STANDBY_DIRECTORY}/${name}`));
+}
+
 export async function formerPrimaryIn(disk: Disk, directory: string): Promise<FormerPrimary | null> {
-  if (![STAGE_FILE, FORMER_FILE].every((name) => disk.exists(`${directory}/${STANDBY_DIRECTORY}/${name}`)))
-    return null;
+  if (!isFormerPrimary(directory)) return null;
   const { StandbyFiles } = await import('../standby/node/standby_files.ts');
   return new StandbyFiles(disk, directory).readFormer();
 }

@@ -93,6 +93,26 @@ describe('a change stream', () => {
     expectEqual();
   });
 
+  it('stays with a primary that has forgotten the standby of a drill, also through a failure', () => {
+    const { rig, standby, changes } = started(1);
+    for (const host of ['standby1', 'tool']) rig.network.block(host, 'node1');
+    rig.network.block('node1', 'standby1');
+    rig.run(3000);
+    standby.promote(LOST);
+    expect(rig.client().pipeline('BACKUP FORGET standby1', `INCR ${A}`)).toEqual(['OK', 1]);
+    rig.run(1000);
+    rig.network.healAll();
+    rig.run(70_000);
+    rig.kill(1);
+    rig.run(5000);
+    rig.boot(1);
+    rig.run(2000);
+    rig.client().ask(`INCR ${A}`);
+    expect((changes.take() as KeyEvent[]).map(summary)).toEqual(
+      [1, 2].map((value) => `update write ${A} ${value}`),
+    );
+  });
+
   it('ends equal to a successor that has lost its origin', () => {
     const { rig, standby, changes, expectEqual } = started(1);
     changes.crash();

@@ -1,10 +1,12 @@
 /** Neither a standby nor a retired primary shows what its clients must no longer see. */
 import { assert, describe, expect, it } from 'vitest';
+import { SimClock } from '../../sim/env/clock.ts';
 import { storedStandbys } from '../../src/server/features/backup/follower_status.ts';
 import { standbyOf } from '../../src/standby/views/open_front.ts';
-import type { ShardRig } from '../shards/rig.ts';
+import { ShardClient, type ShardRig } from '../shards/rig.ts';
+import { toolMachine } from '../shards/tool_rig.ts';
 import { A, B, LOST, primary } from './standby_load.ts';
-import { StandbyRig } from './standby_rig.ts';
+import { addressOf, StandbyRig } from './standby_rig.ts';
 
 const LOCKED_OUT = /the primary has refused the login of this standby/;
 
@@ -346,7 +348,7 @@ describe('a lost primary that returns', () => {
     };
     const standby = new StandbyRig(rig, 'server');
     if (rules !== undefined) {
-      expect(rig.client().ask(`ACL SETUSER copier on >secret %R~* ${rules}`)).toBe('OK');
+      expect(rig.client().ask(`ACL SETUSER copier on >secret ${rules}`)).toBe('OK');
       standby.login = ['copier', 'secret'];
     }
     standby.startAll().catchUp();
@@ -368,7 +370,7 @@ describe('a lost primary that returns', () => {
     ['the successor', 3],
     ['the successor', 1],
   ])('takes no write if only %s can dial, with %i nodes', (dialler, nodes) => {
-    const { rig, standby, firewall, ids } = lost(nodes, '+backup +standby');
+    const { rig, standby, firewall, ids } = lost(nodes, '~* +backup +standby');
     for (const id of ids) rig.crash(id);
     standby.promote(LOST);
     rig.run(70_000);
@@ -378,7 +380,9 @@ describe('a lost primary that returns', () => {
     // The retirement is in its log by now.
     standby.crash(standby.machines[0]);
     for (const id of ids) rig.crash(id);
-    for (const reply of writeAtStart(rig, ids)) expect(reply).toMatch(/retired in favour of standby1:9000/);
+    for (const reply of writeAtStart(rig, ids)) expect(reply).toMatch(/has retired/);
+    rig.run(3000);
+    expect(rig.client().ask(`GET ${A}`)).toMatch(/retired in favour of standby1:9000/);
   });
 
   it('stops when a partition ends', () => {
@@ -393,7 +397,7 @@ describe('a lost primary that returns', () => {
   });
 
   it('is only stopped by a standby whose user may not promote, until BACKUP FORGET', () => {
-    const { rig, standby } = lost(1, '+backup');
+    const { rig, standby } = lost(1, '%R~* +backup +standby');
     expect(rig.shardsOf(1).standbys).toEqual([]);
     rig.crash(1);
     standby.promote(LOST);
@@ -401,6 +405,51 @@ describe('a lost primary that returns', () => {
     expect(rig.client().ask('BACKUP FORGET standby1')).toBe('OK');
     rig.run(3000);
     expect(rig.client().ask(`INCR ${A}`)).toBe(1);
+  });
+
+  it('is not the new cluster itself, when a repeat promotes its last node', () => {
+    const rig = primary(1, 1);
+    const standby = new StandbyRig(rig, 3).startAll().catchUp();
+    rig.run(2500);
+    rig.crash(1);
+    const [, , last] = standby.machines;
+    const stage = (): string => `${Buffer.from(last.disk.readRaw('/data/standby/STAGE'))}`;
+    const cutOff = (): void => void (stage().includes('prepared') && rig.network.block('tool', last.host));
+    expect(() => standby.promote(LOST, cutOff)).toThrow();
+    rig.run(15_000);
+    rig.network.healAll();
+    standby.promote(LOST);
+    rig.run(15_000);
+    expect(standby.client().ask(`INCR ${A}`)).toBe(1);
+    expect(standby.client().fields('INFO replication').follower_1).toBeUndefined();
+  });
+
+  it('is not a copy of the primary that has seen the standby follow the original', () => {
+    const rig = primary(1, 1);
+    const standby = new StandbyRig(rig, 'server').startAll().catchUp();
+    rig.run(2500);
+    rig.kill(1);
+    const { disk, process } = toolMachine(rig);
+    const [from, to] = [rig.machine(1).disk, disk.attach(process)];
+    for (const path of from.files().filter((one) => one.startsWith('/data/'))) {
+      to.makeDirectory(path.slice(0, path.lastIndexOf('/')));
+      const file = to.create(path);
+      file.append(from.readRaw(path));
+      file.close();
+    }
+    const clock = new SimClock(rig.scheduler, process, { offsetMs: 0, driftPpm: 0 });
+    rig.bootWith(1, {
+      disk: to,
+      clock,
+      network: rig.network.attach(process, 'copy'),
+      listen: addressOf('copy'),
+    });
+    rig.run(100);
+    rig.boot(1);
+    rig.run(25_000);
+    standby.promote();
+    rig.run(10_000);
+    expect(new ShardClient(rig, 'copy').ask(`INCR ${A}`)).toBe(1);
   });
 
   it('waits only seconds for a standby that is down, and believes no stranger', () => {

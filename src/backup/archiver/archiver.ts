@@ -206,12 +206,25 @@ export class Archiver {
     yield* this.#waits.until(() => this.#waiting.length > 0, RECALL_AFTER_MS);
     const known = yield* this.#retry('log', () => this.#knownNodes.load());
     const { history } = this.#cuts;
-    // If any other cluster answers at the named address, the user means that one.
-    if (known !== null && (history === null || [known.history, ...known.ancestors].includes(history))) {
+    const isRelated =
+      known !== null && (history === null || [known.history, ...known.ancestors].includes(history));
+    // The user means any other cluster at the named address, unless the backup has left that, and the successor answers.
+    if (
+      known !== null &&
+      (isRelated || (known.ancestors.length > 0 && !this.#isDescendantOf(known.history)))
+    ) {
+      if (history !== null && history !== known.history) {
+        this.#cuts.history = null;
+        this.#forgetCuts();
+      }
       const members = known.members.map((address) => ({ id: 0, address }));
       this.#cuts.recall(known.history, members, known.standbys);
     }
     this.#isRecalling = false;
+  }
+
+  #isDescendantOf(history: string): boolean {
+    return this.#cuts.ancestors.some((one) => one.history === history);
   }
 
   readonly #isKnown = (history: string, entries: readonly MarkedEntry[]): boolean => {

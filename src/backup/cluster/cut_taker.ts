@@ -86,7 +86,7 @@ type Writes = 'may wait' | 'never wait';
 
 export interface CutTakerOptions extends RemoteOptions {
   readonly clock: Clock;
-  /** Whether it goes on with the cluster's successor. After a planned switch it first gives one cut with all writes. */
+  /** Whether it goes on with the successor of a cluster that is gone or has retired. The latter first gives one cut with all writes. */
   readonly followsSuccessor?: boolean;
 }
 
@@ -160,8 +160,9 @@ export class CutTaker {
     });
   }
 
-  /** The followed cluster among the ancestors of its successor, as soon as one is known. */
+  /** The followed cluster among the ancestors of its successor, once it has retired and that one has answered. */
   get parting(): MarkedAncestor | null {
+    if (!this.#isRetired) return null;
     return this.#successor?.marked.ancestors?.[this.#successor.generation] ?? null;
   }
 
@@ -310,22 +311,25 @@ export class CutTaker {
   *#markLatest(mayLeave: boolean): Steps<Marks & { readonly successor: readonly string[] }> {
     const { clock } = this.#options;
     const isGone = clock.monotonicMs() >= (this.#failingSinceMs ?? Number.POSITIVE_INFINITY) + GONE_MS;
-    this.#search.ask(
-      this.#isRetired || this.#successor !== null || this.#failingSinceMs !== null ? 'urgent' : 'usual',
-    );
+    if (this.#isRetired || this.#failingSinceMs !== null) this.#search.ask();
     // Its last cut must not pass for the present while the successor is about to answer.
     if (this.#isRetired && this.#failingSinceMs === null)
       yield* this.#waits.until(() => this.#successor !== null || !this.#search.isBusy, MARK_MS);
     const next = this.#successor;
-    if (next?.marked.history && (mayLeave || isGone || !this.parting?.isPlanned)) this.#moveTo(next);
-    else if (isGone) this.#trustSeed();
-    const [known, wasRetired] = [this.#successor, this.#isRetired];
+    if (next?.marked.history && (isGone || (mayLeave && this.#isRetired))) this.#moveTo(next);
+    else if (isGone && this.leftHistory === null) this.#trustSeed();
+    const wasRetired = this.#isRetired;
     const sinceMs = this.#failingSinceMs ?? clock.monotonicMs();
     try {
       const marks = yield* this.#mark();
-      const { successor = known ? [known.address] : [] } = marks.leaders[0].marked.value;
+      const { successor = [], standbys = [] } = marks.leaders[0].marked.value;
       this.#failingSinceMs = null;
       this.#isRetired = successor.length > 0;
+      if (!this.#isRetired) {
+        // A standby that the cluster has forgotten may have been promoted for a drill.
+        this.#search.keepOnly(standbys);
+        if (!standbys.includes(this.#successor?.address ?? '')) this.#successor = null;
+      }
       const isNews = this.#isRetired && !wasRetired && this.#options.followsSuccessor === true;
       return isNews ? yield* this.#markLatest(mayLeave) : { ...marks, successor };
     } catch (error) {
@@ -345,7 +349,7 @@ export class CutTaker {
     this.#standbys = [];
     this.#successor = this.#failingSinceMs = null;
     this.#isRetired = this.hasLastCut = false;
-    this.#search.clear();
+    this.#search.keepOnly([]);
   }
 
   /** Takes an unrelated cluster at the named address for the one that the user means, if no node of the last one answers. */

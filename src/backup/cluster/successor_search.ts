@@ -9,8 +9,8 @@ import type { Marked } from '../../wire/backup/history_transfer.ts';
 import { type RemoteOptions, RemoteTables } from './remote_tables.ts';
 
 const REPLY_MS = 3000;
-/** The time between two questions to one address. Even a cluster that answers may have been replaced. */
-const PAUSE_MS = { urgent: 200, usual: 60_000 };
+/** The time between two questions to one address. */
+const PAUSE_MS = 200;
 const ADDRESSES_MAX = 128;
 
 interface Place {
@@ -52,10 +52,10 @@ export class SuccessorSearch {
   }
 
   /** It does not wait. */
-  ask(pace: keyof typeof PAUSE_MS): void {
+  ask(): void {
     const { clock } = this.#options;
     for (const [address, place] of this.#places) {
-      if (place.isBusy || clock.monotonicMs() < place.askedAtMs + PAUSE_MS[pace]) continue;
+      if (place.isBusy || clock.monotonicMs() < place.askedAtMs + PAUSE_MS) continue;
       [place.isBusy, place.askedAtMs] = [true, clock.monotonicMs()];
       runSteps(
         place.link.ask<Marked>('MARK', 0),
@@ -63,17 +63,18 @@ export class SuccessorSearch {
         () => null,
         (outcome) => {
           place.isBusy = false;
-          if (pace === 'usual') place.link.close();
           if (this.#places.get(address) === place) this.#onAnswer(address, outcome);
         },
       );
     }
   }
 
-  /** Forgets the addresses. */
-  clear(): void {
-    this.close();
-    this.#places.clear();
+  keepOnly(addresses: readonly string[]): void {
+    for (const [address, { link }] of this.#places) {
+      if (addresses.includes(address)) continue;
+      this.#places.delete(address);
+      link.close();
+    }
   }
 
   close(): void {

@@ -82,7 +82,13 @@ export class ClusterSource implements Source {
       groups: held,
       completeAtMs: 0,
       ...(origin && {
-        origin: { timeMs: ancestors[0].timeMs, mark: origin[0].mark ?? 0, members, standbys },
+        origin: {
+          timeMs: ancestors[0].timeMs,
+          ...(ancestors[0].history === wanted && { isOrigin: true }),
+          mark: origin[0].mark ?? 0,
+          members,
+          standbys,
+        },
       }),
       *download({ disk, compressions }, directory, onProgress) {
         // All nodes of a standby may fetch the same table, and would all have its damage.
@@ -200,8 +206,10 @@ export class ClusterSource implements Source {
   /** The cluster has another history than the copy. @throws EnvelopeError `OTHER_HISTORY` unless it is the copy's successor */
   #gapTo(own: string): Gap {
     const { history, ancestors } = this.#cuts;
-    if (!ancestors.some((one) => one.history === own)) throw otherHistory(this.address, own, `${history}`);
-    return SWITCH;
+    if (ancestors.some((one) => one.history === own)) return SWITCH;
+    // The copy's cluster may answer again.
+    this.#cuts.history = own;
+    throw otherHistory(this.address, own, `${history}`);
   }
 
   /** Adds a piece of each group. It reads them side by side, since the cluster may be far away. */

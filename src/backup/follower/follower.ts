@@ -61,6 +61,8 @@ export type FollowerEvent =
 export interface FollowerOptions extends Omit<ReplayOptions, 'groups'> {
   readonly source: Source;
   readonly onEvent?: (event: FollowerEvent) => void;
+  /** While this is true, it does not report to the cluster. */
+  readonly isSilent?: () => boolean;
 }
 
 function startOf({ groups }: Base): Reached['positions'] {
@@ -358,8 +360,7 @@ export class Follower {
       tables,
     }));
     yield* copy.load(from, groups);
-    if (base.origin)
-      copy.moment = { ...base.origin, history: base.history, positions: startOf(base), isOrigin: true };
+    if (base.origin) copy.moment = { ...base.origin, history: base.history, positions: startOf(base) };
     while (copy.moment === null || copy.moment.timeMs < base.completeAtMs) {
       const outcome = yield* this.#advance(copy, SPACE_CHECK_MS, base.completeAtMs);
       if (typeof outcome === 'object') {
@@ -470,10 +471,11 @@ export class Follower {
     const { lagMs, progress } = this.status();
     // A user that is stuck, as on a sink, asks for no idle moments either.
     const unaskedMs = Math.round(source.wallMs() - (this.moment?.timeMs ?? 0)) - 2 * IDLE_STEP_MS;
-    source.report?.({
-      lagMs: lagMs === null ? null : Math.max(lagMs, unaskedMs),
-      percent: progress && Math.min(100, Math.floor((100 * progress.done) / Math.max(1, progress.of))),
-    });
+    if (!this.#options.isSilent?.())
+      source.report?.({
+        lagMs: lagMs === null ? null : Math.max(lagMs, unaskedMs),
+        percent: progress && Math.min(100, Math.floor((100 * progress.done) / Math.max(1, progress.of))),
+      });
     this.#reportTimer = clock.after(REPORT_MS, () => this.#report());
   }
 

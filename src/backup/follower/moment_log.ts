@@ -55,7 +55,7 @@ export interface Reached {
   readonly members?: Marked['members'];
   /** Likewise. See `Cut.standbys`. */
   readonly standbys?: readonly string[];
-  /** It is the state with which a promoted cluster began. */
+  /** It is the state with which the successor of the last copy's cluster began. */
   readonly isOrigin?: true;
 }
 

@@ -35,7 +35,7 @@ export interface Base {
   /** The copy is complete with the first moment that is not before this time. */
   readonly completeAtMs: number;
   /** Set if the tables are the state with which a promoted cluster began. They are a moment by themselves. */
-  readonly origin?: Pick<Reached, 'timeMs' | 'mark' | 'members' | 'standbys'>;
+  readonly origin?: Pick<Reached, 'timeMs' | 'mark' | 'members' | 'standbys' | 'isOrigin'>;
   /**
    * Reuses what an earlier attempt has left in `scratch`.
    * @returns the directory that has the tables.

@@ -9,7 +9,6 @@
 import { formatAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import { type Outcome, toError } from '../../base/errors.ts';
-import type { Retirement } from '../../base/retirement.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import type { Timer } from '../../io/clock.ts';
 import type { GroupId } from '../../log/entry.ts';
@@ -86,7 +85,7 @@ export class Node {
   readonly diskMonitor: DiskMonitor;
   /** Called when the node stops serving, in order or after a failure. */
   onStopped: () => void = () => {};
-  #onReplaced: ((retirement: Retirement) => void) | null = null;
+  #onReplaced: (() => void) | null = null;
   readonly #options: NodeOptions;
   readonly #commands: Commands;
   readonly #log: Log;
@@ -305,7 +304,7 @@ export class Node {
   }
 
   /** Calls `done` once, when a standby serves in the place of this node's cluster. */
-  whenReplaced(done: (retirement: Retirement) => void): void {
+  whenReplaced(done: () => void): void {
     this.#onReplaced = done;
     this.#tellReplaced();
   }
@@ -314,12 +313,13 @@ export class Node {
     const [{ retirement }, done] = [this.#shards, this.#onReplaced];
     if (retirement?.isServing !== true || done === null) return;
     this.#onReplaced = null;
-    done(retirement);
+    done();
   }
 
-  /** Whether a follower or a backup may still need the log of this retired node. */
-  get hasFollowers(): boolean {
-    return this.#features.stateOf(PROMOTION).last.remain;
+  /** For a retired node: whether a follower or a backup may still need its log, and how it has retired. */
+  get parting(): { readonly hasFollowers: boolean; readonly isPlanned: boolean } {
+    const { last } = this.#features.stateOf(PROMOTION);
+    return { hasFollowers: last.remain, isPlanned: last.hasSeenPlannedSwitch };
   }
 
   /** The node has stopped or is shutting down. */

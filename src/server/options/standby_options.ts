@@ -1,8 +1,8 @@
 /** What a standby node needs of the loop that follows its primary. */
 
 import type { Outcome } from '../../base/errors.ts';
-import type { StandbyNodes } from '../../base/standby_nodes.ts';
 import type { Retirement } from '../../base/retirement.ts';
+import type { StandbyNodes } from '../../base/standby_nodes.ts';
 import type { PromotionRequest } from '../../wire/backup/promotion.ts';
 
 export interface StandbyOptions {
@@ -11,8 +11,8 @@ export interface StandbyOptions {
   readonly nodes?: StandbyNodes;
   /** Set if the node was a primary, and still sends its clients to the successor. */
   readonly retirement?: Retirement | undefined;
-  /** Whether it follows, and has the id of that digest. See `wire/backup/succession.ts`. */
-  isFollowingAs?(digest: string): boolean;
+  /** Null unless it follows, and has the id of that digest. See `wire/backup/succession.ts`. */
+  stateAs?(digest: string): 'current' | 'following' | null;
   /** Takes a request of `envelopedb promote`. Without it, the standby cannot be promoted. */
   answer?(request: PromotionRequest, done: (outcome: Outcome<unknown>) => void): void;
 }

@@ -5,22 +5,23 @@
  * lost meanwhile costs nothing, and a crash only begins the copy again.
  */
 
+import { Follower } from '../../backup/follower/follower.ts';
+import type { Source } from '../../backup/follower/source.ts';
+import { Waits } from '../../backup/waits.ts';
 import { EnvelopeError, type Outcome } from '../../base/errors.ts';
-import type { Retirement } from '../../base/retirement.ts';
+import { isInFavourOf, type Retirement } from '../../base/retirement.ts';
 import type { Compression } from '../../io/compression.ts';
 import { resultOf, runSteps, type Steps } from '../../io/steps.ts';
 import { readSystemKey } from '../../server/cluster/system_keys.ts';
 import type { Node } from '../../server/node/node.ts';
-import { HISTORY_KEY } from '../../wire/backup/history_transfer.ts';
-import { Follower } from '../../backup/follower/follower.ts';
-import type { Source } from '../../backup/follower/source.ts';
-import { Waits } from '../../backup/waits.ts';
+import { HISTORY_KEY, type MarkedAncestor } from '../../wire/backup/history_transfer.ts';
 import { type FormerPrimary, StandbyFiles } from './standby_files.ts';
 import { tuningOf } from './standby_node.ts';
 
 const STEP_MS = 500;
 /** After a failure that needs a person, such as a refused login. */
 const RETRY_MS = 30_000;
+const OUTDATED = new Error('the copy is no longer wanted');
 
 export interface FormerPrimaryOptions {
   readonly openSource: (successor: readonly string[], done: (outcome: Outcome<Source>) => void) => void;
@@ -32,10 +33,10 @@ export interface FormerPrimaryOptions {
   readonly onFailure: (error: Error) => void;
 }
 
-export function followSuccessor(node: Node, retirement: Retirement, options: FormerPrimaryOptions): void {
+export function followSuccessor(node: Node, options: FormerPrimaryOptions): void {
   const { clock } = node.internals.options;
   runSteps(
-    live(node, retirement, options),
+    live(node, options),
     clock,
     () => null,
     (outcome) => {
@@ -46,31 +47,37 @@ export function followSuccessor(node: Node, retirement: Retirement, options: For
 }
 
 /** Returns null if somebody else has stopped the node. */
-function* live(
-  node: Node,
-  retirement: Retirement,
-  options: FormerPrimaryOptions,
-): Steps<FormerPrimary | null> {
-  const { options: own, peers } = node.internals;
+function* live(node: Node, options: FormerPrimaryOptions): Steps<FormerPrimary | null> {
+  const { options: own, peers, shards } = node.internals;
   const { disk, directory, clock, logger } = own;
   const files = new StandbyFiles(disk, directory);
   const waits = new Waits(clock);
-  let copied: { readonly isPlanned: boolean } | null = null;
+  let copied: { readonly isPlanned: boolean; readonly retirement: Retirement } | null = null;
   for (let logged = ''; copied === null;) {
+    const { retirement } = shards;
+    if (node.isStopped || retirement === null) return null;
     const onTrouble = ({ message: why }: Error): void => {
       if (why !== logged) logger.log('warn', 'standby-stalled', { source: retirement.successor.join(), why });
       logged = why;
     };
+    // Another standby may take the place of a successor that is lost.
+    const whyStop = (): Error | null =>
+      node.isStopped || !isInFavourOf(shards.retirement, retirement.ids) ? OUTDATED : null;
     try {
-      copied = yield* copySuccessor(node, retirement, files, { ...options, onTrouble });
+      const steps = copySuccessor(node, retirement, files, { ...options, onTrouble });
+      const { isPlanned } = yield* resultOf<MarkedAncestor>(
+        (done) => runSteps(steps, clock, whyStop, done),
+        () => {},
+      );
+      if (whyStop() === null) copied = { isPlanned: isPlanned && node.parting.isPlanned, retirement };
     } catch (error) {
-      if (node.isStopped) return null;
+      if (error === OUTDATED) continue;
       if (!(error instanceof EnvelopeError) || error.code === 'ASSERTION') throw error;
       onTrouble(error);
       yield* waits.pause(RETRY_MS);
     }
-    if (node.isStopped) return null;
   }
+  const { retirement } = copied;
   const { configuration } = node.replica.raft;
   const addresses = new Map(
     configuration.members.map(({ id, address }) => [id, own.addresses?.get(id) ?? address]),
@@ -93,7 +100,7 @@ function* copySuccessor(
   { successor }: Retirement,
   files: StandbyFiles,
   options: FormerPrimaryOptions & { readonly onTrouble: (error: Error) => void },
-): Steps<{ readonly isPlanned: boolean }> {
+): Steps<MarkedAncestor> {
   const { options: own, shards } = node.internals;
   const { disk, clock } = own;
   const source = yield* resultOf<Source>(
@@ -119,7 +126,7 @@ function* copySuccessor(
     const parting = source.contact?.().ancestors.find((one) => one.history === history);
     if (parting === undefined)
       throw new EnvelopeError('OTHER_HISTORY', `${source.address} is not the successor of this cluster`);
-    while (!node.isStopped && node.hasFollowers) {
+    while (node.parting.hasFollowers) {
       if (typeof (yield* follower.next(STEP_MS)) === 'object') yield* follower.takeBase();
       if (follower.isCheckpointDue) yield* follower.checkpoint();
     }

@@ -9,6 +9,11 @@
  * Each stage is durable before the tool hears of it. One task does all this, so no request meets a half applied moment.
  */
 
+import { CHECKPOINT_FILE } from '../../backup/follower/checkpoint.ts';
+import { removeInSteps } from '../../backup/follower/copy.ts';
+import type { Source } from '../../backup/follower/source.ts';
+import type { ReplayOptions } from '../../backup/restore/replay.ts';
+import { Waits } from '../../backup/waits.ts';
 import { isSameStored, storedAddress } from '../../base/address.ts';
 import { DiskError, EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
@@ -30,16 +35,11 @@ import {
   type StandbyState,
 } from '../../wire/backup/promotion.ts';
 import { digestOfId } from '../../wire/backup/succession.ts';
-import { CHECKPOINT_FILE } from '../../backup/follower/checkpoint.ts';
-import { removeInSteps } from '../../backup/follower/copy.ts';
-import type { Source } from '../../backup/follower/source.ts';
-import type { ReplayOptions } from '../../backup/restore/replay.ts';
-import { Waits } from '../../backup/waits.ts';
+import { addressesIn } from '../promotion/promotion_parts.ts';
 import { openFront, standbyOf } from '../views/open_front.ts';
 import { Following } from './following.ts';
 import { NodeWatch } from './node_watch.ts';
 import { Preparation } from './preparation.ts';
-import { addressesIn } from '../promotion/promotion_parts.ts';
 import { type Stage, StandbyFiles, type StandbySettings } from './standby_files.ts';
 
 const RETRY_MS = 2000;
@@ -207,6 +207,8 @@ class StandbyNode {
       directory: this.#files.copy,
       indexes: this.#files.indexes,
       lockout: this.#files.lockout,
+      // The cluster that it finds next may be the one that it is about to join.
+      isSilent: () => 'plan' in this.#stage,
       journalLimits: standby.journalLimits,
       front: standby,
     });
@@ -265,7 +267,7 @@ class StandbyNode {
       nodes: this.#nodes,
       answer: this.#answer,
       retirement,
-      isFollowingAs: (digest: string) => this.#stage.name === 'following' && digest === this.#digest,
+      stateAs: (digest: string) => (digest === this.#digest ? this.#followingState() : null),
     };
     // A sentinel would name the standby as a master.
     const own = {
@@ -296,6 +298,11 @@ class StandbyNode {
       yield* this.#waits.until(isWanted, RETRY_MS);
       if (!this.#hasSource) following.useSource(yield* this.#openSource());
     }
+  }
+
+  #followingState(): 'current' | 'following' | null {
+    if (this.#stage.name !== 'following') return null;
+    return this.#following?.primary.hearsPrimary === true ? 'current' : 'following';
   }
 
   #status(): StandbyStatus {

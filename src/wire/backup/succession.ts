@@ -5,13 +5,19 @@
  * whoever knows it proves the promotion, and nothing else is taken from them. All answers are simple strings.
  *
  * - `SUCCESSION TELL id...`, from the successor. It answers `RETIRED`, or `UNKNOWN`.
- * - `SUCCESSION ASK digest...`, from the primary. It answers the ids of the promoted nodes, `FOLLOWING`, or `UNKNOWN`.
+ * - `SUCCESSION ASK digest...`, from the primary. It answers the ids of the promoted nodes, `UNKNOWN`, or for a standby
+ *   `CURRENT` if its primary answers it, and else `FOLLOWING`.
  */
 
 import { utf8 } from '../../codec/bytes.ts';
 import type { Secrets } from '../../io/secrets.ts';
 
-export const SuccessionAnswer = { Retired: 'RETIRED', Following: 'FOLLOWING', Unknown: 'UNKNOWN' } as const;
+export const SuccessionAnswer = {
+  Retired: 'RETIRED',
+  Current: 'CURRENT',
+  Following: 'FOLLOWING',
+  Unknown: 'UNKNOWN',
+} as const;
 
 /** Enough for the nodes of all promotions that a cluster remembers. */
 export const SUCCESSION_WORDS_MAX = 256;

@@ -51,7 +51,7 @@ export async function setUsers() {
   if (main === null) throw new Error("the secret has no key 'password', or it is empty");
   const users = [
     `${NODE_USER} on resetpass ${NODE_RULES}`,
-    `envelopedb-backup reset ${backup === null ? '' : `on ${backup} %R~* +backup +standby +info`}`,
+    `envelopedb-backup reset ${backup === null ? '' : `on ${backup} ~* +backup +info`}`,
     `envelopedb-metrics reset ${metrics === null ? '' : `on ${metrics} +info`}`,
     // Last, because on a new cluster this connection is logged in as `default`.
     `default on resetpass ${main}`,

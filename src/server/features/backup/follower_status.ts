@@ -19,9 +19,12 @@ import { plainAnswer } from '../../../protocol/answer.ts';
 import { integerIn, printable } from '../../../protocol/arguments.ts';
 import { errorReply, type Reply } from '../../../protocol/reply.ts';
 import { HISTORY_KEY, NO_MOMENT } from '../../../wire/backup/history_transfer.ts';
+import { ancestorsOf } from '../../../wire/backup/promotion.ts';
+import { digestOfId } from '../../../wire/backup/succession.ts';
 import type { Shards } from '../../cluster/shards.ts';
-import { readSystemKey } from '../../cluster/system_keys.ts';
+import { readPromotion, readSystemKey } from '../../cluster/system_keys.ts';
 import { SystemValue } from '../../cluster/system_value.ts';
+import { secretsOf } from '../../options/node_options.ts';
 import { messageTypes } from '../../peers/node_messages.ts';
 import type { Services } from '../feature.ts';
 import { transferReply } from './transfer_reply.ts';
@@ -41,7 +44,7 @@ type Report = FollowerName & FollowerLag;
 export interface KnownStandby {
   readonly name: string;
   readonly digest: string;
-  /** Where clients reach it. Null unless its user may run STANDBY. */
+  /** Where clients reach it. Null unless its user may retire the cluster. */
   readonly address: string | null;
 }
 
@@ -118,6 +121,11 @@ export class FollowerStatus {
     const parsed = parseAddress(given);
     if (name !== plainName(name) || !/^[\da-f]{64}$/.test(digest) || !parsed.ok)
       return errorReply('a standby has a plain name, a digest and an address');
+    const secrets = secretsOf(this.#parts.shards.options);
+    // Its id is no secret any more, and would prove this cluster's own promotion.
+    const own = ancestorsOf(readPromotion(this.#parts.shards)).flatMap(({ ids }) => ids);
+    if (own.some((id) => digestOfId(secrets, id) === digest))
+      return errorReply('this node is a founder of the cluster: repeat envelopedb promote');
     const address = trusted && reachableAt(parsed.value, trusted);
     const isStored = this.#remember({ use: 'standby', name, digest, address }, 'permanent');
     return transferReply(this.#parts.shards.options, { isStored });

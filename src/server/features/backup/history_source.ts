@@ -7,6 +7,7 @@
  */
 
 import { CorruptionError, DiskError } from '../../../base/errors.ts';
+import { retiredMessage } from '../../../base/retirement.ts';
 import { size } from '../../../base/sizes.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { crc32 } from '../../../codec/crc32.ts';
@@ -85,6 +86,9 @@ export class HistorySource {
     const { options, first } = this.#shards;
     const delayMs = integerIn(word, 0, COMMIT_DELAY_MS_MAX);
     if (delayMs === null) return errorReply(`a delay lasts 0 to ${COMMIT_DELAY_MS_MAX} milliseconds`);
+    const fenced = this.#shards.retirement;
+    // Without a successor to name, the cluster would only look idle.
+    if (fenced?.successor.length === 0) return failureReply('unavailable', retiredMessage(fenced));
     this.askedAtMs = options.clock.monotonicMs();
     const led = this.markLed(delayMs);
     this.#marks.set(client, led);

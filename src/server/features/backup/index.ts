@@ -65,7 +65,8 @@ const UNGUARDED = feature({
     'backup|follows': (args, _client, { followers }, done) => done(followers.report(args)),
     'backup|standby': (args, client, { followers, commands }, done) => {
       const standby = commands.find(utf8('standby'));
-      const mayPromote = standby !== null && client.rights?.mayRun(standby) === true;
+      const mayPromote =
+        standby !== null && client.rights?.writesAll === true && client.rights.mayRun(standby);
       done(followers.enrol(args, mayPromote ? client.connection : null));
     },
     'backup|origin': ([name], client, { backups, history, origin }, done) =>

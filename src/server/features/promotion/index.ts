@@ -53,9 +53,11 @@ export const PROMOTION = feature({
     succession([verb, ...args], _client, { options, watch, successor }, done) {
       const words = args.map((word) => fromUtf8(word));
       const say = (text: string): void => done({ type: 'simple', text });
+      const state = options.standby?.stateAs?.(words[0]);
       if (isWord(verb, 'TELL')) say(watch.onTold(words));
       else if (!isWord(verb, 'ASK')) done(errorReply('syntax error'));
-      else if (words.some((word) => options.standby?.isFollowingAs?.(word))) say(SuccessionAnswer.Following);
+      else if (state === 'current') say(SuccessionAnswer.Current);
+      else if (state === 'following') say(SuccessionAnswer.Following);
       else say(successor.answer(words));
     },
     standby([digest, bytes], client, { options, primary }, done) {

@@ -18,6 +18,8 @@ interface Parts {
 }
 
 export class LastFollowers {
+  /** This node has seen the tool retire its cluster. A copy of the primary, which has its history too, is only ever fenced. */
+  hasSeenPlannedSwitch = false;
   readonly #parts: Parts;
   #sinceMs: number | null = null;
   /** Each says whether its follower is still silent. */
@@ -33,6 +35,8 @@ export class LastFollowers {
       this.#sinceMs ??= shards.options.clock.monotonicMs();
       return;
     }
+    if (!shards.retirement?.successor.length) return;
+    this.hasSeenPlannedSwitch = true;
     // Only a node that sees a planned switch begin can tell a follower that is down from one that has left.
     const streams = storedFollowers(shards)?.permanent.filter(({ use }) => use === 'changes') ?? [];
     const isBackupSilent = (): boolean => {

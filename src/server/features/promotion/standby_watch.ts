@@ -10,6 +10,7 @@
 import type { Outcome } from '../../../base/errors.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { isInFavourOf, type Retirement } from '../../../base/retirement.ts';
+import { utf8 } from '../../../codec/bytes.ts';
 import type { Timer } from '../../../io/clock.ts';
 import { decodeList, decodeText } from '../../../kv/requests/field_codecs.ts';
 import { digestOfId, SuccessionAnswer } from '../../../wire/backup/succession.ts';
@@ -26,6 +27,8 @@ const START_WAIT_MS = 3000;
 /** A standby reports every second. */
 const SILENT_MS = 2000;
 const PAUSE_MS = { ofStandby: 500, ofSuccessor: 3000, ofRetiring: 500 };
+/** A standby that hears its primary for this long, and does not report here, follows another cluster: this one is a copy. */
+const ELSEWHERE_MS = 15_000;
 /** A successor that is silent for this long may be lost. */
 const SUCCESSOR_SILENT_MS = 10_000;
 
@@ -112,7 +115,7 @@ export class StandbyWatch {
     this.#successorHeardAtMs = shards.options.clock.monotonicMs();
     if (this.#promoted !== null || known?.isServing === true) return SuccessionAnswer.Retired;
     sometimes('a primary hears that its standby was promoted');
-    const successor = known?.successor ?? addressesOf(found);
+    const successor = known?.successor.length ? known.successor : addressesOf(found);
     const promoted = {
       successor,
       ids: known?.ids ?? found.map(({ id }) => id),
@@ -154,12 +157,18 @@ export class StandbyWatch {
     });
   }
 
-  /** Takes the steps of a planned switch, until a quorum has. */
+  /** Retires all groups and then names the successor, until a quorum has. Only a planned switch names it at once. */
   #retire(promoted: Retirement): void {
     const { primary, shards } = this.#parts;
     const step = (isServing: boolean): void =>
       primary.answer(
-        { type: 'retire', ...promoted, isServing, replaces: false },
+        {
+          type: 'retire',
+          ...promoted,
+          successor: isServing ? promoted.successor : [],
+          isServing,
+          replaces: false,
+        },
         (outcome: Outcome<unknown>) => {
           if (this.#isStopped) return;
           if (!outcome.ok)
@@ -172,7 +181,7 @@ export class StandbyWatch {
 
   #planQuestions(): void {
     const { shards, primary } = this.#parts;
-    const { retirement } = primary;
+    const retirement = primary.retirement?.successor.length ? primary.retirement : null;
     const secrets = secretsOf(shards.options);
     const digests = retirement?.ids.map((id) => digestOfId(secrets, id));
     const wanted = new Map(
@@ -195,6 +204,8 @@ export class StandbyWatch {
   /** @param name Null for the successor of a retired cluster. */
   #ask(address: string, name: string | null, digests: readonly string[]): RepeatedQuestion {
     const { shards, followers } = this.#parts;
+    const { clock } = shards.options;
+    let elsewhereSinceMs: number | null = null;
     return new RepeatedQuestion(shards.options, {
       address,
       words: () =>
@@ -202,7 +213,17 @@ export class StandbyWatch {
           ? null
           : ['ASK', ...digests],
       onAnswer: (answer) => {
-        if (answer === SuccessionAnswer.Following) this.#awaitNoMore(name ?? '');
+        const isElsewhere = answer === SuccessionAnswer.Current && shards.first.replica.isLeader;
+        elsewhereSinceMs = isElsewhere ? (elsewhereSinceMs ?? clock.monotonicMs()) : null;
+        if (
+          name !== null &&
+          clock.monotonicMs() >= (elsewhereSinceMs ?? Number.POSITIVE_INFINITY) + ELSEWHERE_MS
+        ) {
+          elsewhereSinceMs = null;
+          followers.forget(utf8(name), () => {});
+        }
+        if (answer === SuccessionAnswer.Following || answer === SuccessionAnswer.Current)
+          this.#awaitNoMore(name ?? '');
         else if (answer !== null) this.onTold(answer.split(' '));
         return name === null ? PAUSE_MS.ofSuccessor : PAUSE_MS.ofStandby;
       },

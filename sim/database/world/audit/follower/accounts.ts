@@ -131,5 +131,5 @@ export function isDone(reply: Reply | undefined): boolean {
 }
 
 function copierWith(password: string): Words {
-  return ['ACL', 'SETUSER', 'copier', 'reset', 'on', `>${password}`, '%R~*', '+backup', '+standby'];
+  return ['ACL', 'SETUSER', 'copier', 'reset', 'on', `>${password}`, '~*', '+backup', '+standby'];
 }
