@@ -402,6 +402,7 @@ const LONE = `
   BACKUP KEEP - 1
   EXPORTS CLOSE 1 0
   STANDBY $stateDigest $stateQuestion
+  SUCCESSION ASK digest
   SAVE
   BGSAVE
   BGREWRITEAOF

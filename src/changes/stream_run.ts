@@ -42,7 +42,7 @@ export interface RunOptions {
 
 export function describeSwitch({ history, keys, isFromOrigin }: Switch): string {
   const repaired = `${counted(keys, 'key')} differed there, and got ${keys === 1 ? 'an event' : 'events'} with the cause 'switch'`;
-  const merged = isFromOrigin ? '' : '. Its first writes are no longer in its log, so they are among these';
+  const merged = isFromOrigin ? '' : '. Its first writes may be among these';
   return `the stream goes on with the promoted standby, of history ${history}${keys === 0 ? '' : `: ${repaired}${merged}`}`;
 }
 

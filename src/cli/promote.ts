@@ -39,7 +39,7 @@ export async function runPromote(values: Values): Promise<void> {
     plan.members.length === 0 ? 'the server' : `the cluster of ${plan.members.map(describeStored).join()}`;
   const loss =
     plan.retired === null
-      ? `Later writes of the old primary are not in it: list them with envelopedb unfollowed. ${plan.primary?.length ? 'If that one returns, it retires as soon as either side reaches the other' : 'Keep that one stopped, since it does not know this standby'}`
+      ? 'Later writes of the old primary are not in it: list them with envelopedb unfollowed. Keep that one stopped if you can: it stops serving by itself only if it knew this standby, and once it hears of this promotion'
       : options.isPrimaryLost
         ? 'The old primary has retired, and it has all writes of that one. It lacks any that an earlier successor took'
         : 'The old primary has retired, and no write is lost';

@@ -18,7 +18,7 @@ export const STANDBY_COMMANDS: readonly Subcommand[] = [
       ),
       primary: textOption(
         'LIST',
-        'host:port of nodes of the primary (default: the node that the standby follows)',
+        'host:port of nodes of the primary (default: those that the standby knows)',
       ),
       announce: textOption(
         'LIST',
@@ -26,7 +26,7 @@ export const STANDBY_COMMANDS: readonly Subcommand[] = [
       ),
       'primary-is-lost': {
         type: 'flag',
-        description: 'The primary is stopped and stays so: give up the writes that the standby lacks',
+        description: 'The primary is down: give up the writes that the standby lacks',
       },
       without: textOption(
         'LIST',

@@ -113,6 +113,20 @@ describe('a change stream', () => {
     );
   });
 
+  it('goes to the successor that its user names, although the lost primary runs on', () => {
+    const { rig, standby, changes } = started(1);
+    changes.run(changes.stream.checkpoint());
+    changes.crash();
+    for (const host of ['standby1', 'tool']) rig.network.block(host, 'node1');
+    rig.network.block('node1', 'standby1');
+    rig.run(3000);
+    standby.promote(LOST);
+    standby.client().ask(`INCR ${A}`);
+    changes.start({ source: changes.cluster(rig, 'standby1') });
+    rig.run(2000);
+    expect((changes.take() as KeyEvent[]).map(summary)).toEqual([`update write ${A} 1`]);
+  });
+
   it('ends equal to a successor that has lost its origin', () => {
     const { rig, standby, changes, expectEqual } = started(1);
     changes.crash();

@@ -28,9 +28,9 @@ export class FollowerRig {
     return new SimClock(this.#rig.scheduler, this.machine.process, { offsetMs: 0, driftPpm: 0 });
   }
 
-  cluster(rig = this.#rig): Source {
+  cluster(rig = this.#rig, host = 'node1'): Source {
     const network = rig.network.attach(this.machine.process, 'follower');
-    const from = { host: 'node1', port: 9000 };
+    const from = { host, port: 9000 };
     return new ClusterSource({ ...QUIET, clock: this.clock, network, from, bytesPerSecond: 1 << 26 });
   }
 

@@ -40,7 +40,7 @@ it('a backup follows a planned switch and the way back, and its readers choose t
   backup.crash();
   rig.client().ask(`SET ${A} last`);
   standby.promote();
-  standby.client().ask(`SET ${A} second`);
+  standby.client().pipeline(`SET ${A} second`, 'FLUSH');
   backup = history.start();
   const secondMs = stored(rig, history, 2);
   const secondFromMs = history.eventsOf('base')[1].base.timeMs;
@@ -61,7 +61,8 @@ it('a backup follows a planned switch and the way back, and its readers choose t
     { history: names[1], successor: names[2], isPlanned: true, hasLostMoments: false },
   ]);
   expect([history.eventsOf('gap'), history.verify()]).toEqual([[], []]);
-  const times = [firstMs, secondFromMs - 1, secondMs, undefined];
+  // The second history begins before its first write.
+  const times = [firstMs, secondFromMs, secondMs, undefined];
   expect(times.map((timeMs) => valueAt(history, timeMs))).toEqual(['0', 'last', 'second', 'third']);
 
   for (const [at, value] of ['last', 'second'].entries()) {
@@ -79,7 +80,7 @@ it('a backup follows a planned switch and the way back, and its readers choose t
 
   // A history stays as long as it has the moment for the oldest kept time.
   history.prune(secondFromMs - 1);
-  expect(valueAt(history, secondFromMs - 1)).toBe('last');
+  expect(valueAt(history, secondFromMs - 1)).toBe('0');
   history.prune(thirdMs);
   expect([history.names(), history.verify(), valueAt(history)]).toEqual([[names[2]], [], 'fourth']);
 });
@@ -120,4 +121,24 @@ it('after the loss of the primary, only the name of its history restores the los
   // Without its successor, the history is the database's again.
   history.delete(second);
   expect(valueAt(history)).toBe('lost');
+});
+
+it('a standby of the history knows its primary, which takes no write when it returns', () => {
+  const rig = primary(3, 1);
+  const history = new HistoryRig(rig);
+  history.start();
+  stored(rig, history, 1);
+  const standby = new StandbyRig(rig, 'server', history.store).startAll();
+  const monitor = rig.client().raw;
+  monitor.ask('MONITOR\r\n');
+  rig.run(8000);
+  expect(monitor.take()).not.toContain('SUCCESSION');
+  expect(rig.client().fields('INFO replication').follower_1).toMatch(/name=standby1,silent=0/);
+  expect(rig.client().ask(`SUCCESSION FOLLOWS guess stranger ${'0'.repeat(64)} 0`)).toBe('UNKNOWN');
+  expect(() => standby.promote(LOST)).toThrow(/still answers/);
+  for (const { id } of rig.machines) rig.crash(id);
+  standby.promote(LOST);
+  for (const { id } of rig.machines) rig.boot(id);
+  while (!rig.machine(1).node) rig.run(1);
+  expect(rig.client(1).ask(`INCR ${A}`)).toMatch(/has retired/);
 });

@@ -1,10 +1,12 @@
 /** A standby of a simulated cluster, on machines of the same network, and the tools that promote it. */
 import { SimClock } from '../../sim/env/clock.ts';
 import { SimDisk } from '../../sim/env/disk.ts';
+import type { SimObjectStore } from '../../sim/env/object_store.ts';
 import { SimProcess } from '../../sim/env/process.ts';
 import { SimRandom } from '../../sim/env/random.ts';
 import { simSecrets } from '../../sim/env/secrets.ts';
 import { ClusterSource } from '../../src/backup/follower/cluster_source.ts';
+import { HistorySource } from '../../src/backup/follower/history_source.ts';
 import type { Address } from '../../src/base/address.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { removeTree, shardOfPath, storeFiles } from '../../src/directory/paths.ts';
@@ -35,8 +37,8 @@ export function addressOf(host: string): Address {
 
 export class StandbyRig {
   readonly machines: StandbyMachine[];
-  /** The host that the standby follows. */
-  source: string;
+  /** The host or the history that the standby follows. */
+  source: string | SimObjectStore;
   setAside = '';
   /** How far its wall clocks are ahead of the primary's, from their next start on. */
   aheadMs = 0;
@@ -50,7 +52,7 @@ export class StandbyRig {
   constructor(
     rig: ShardRig,
     given: number | 'server' | ShardRig['machines'],
-    source = 'node1',
+    source: StandbyRig['source'] = 'node1',
     name = 'standby',
   ) {
     const { scheduler, trace } = rig;
@@ -90,26 +92,32 @@ export class StandbyRig {
     const onFailure = (error: Error): void => {
       machine.failure = error;
     };
-    const from = addressOf(this.source);
+    const { source } = this;
     const { login } = this;
     const access = {
       reportAs: { use: 'standby', name: host, life: 'permanent' } as const,
       ...(login && { login: () => this.login ?? login }),
     };
+    const open = () =>
+      typeof source === 'string'
+        ? new ClusterSource({
+            ...QUIET,
+            ...access,
+            clock,
+            network,
+            from: addressOf(source),
+            bytesPerSecond: 1 << 26,
+          })
+        : new HistorySource({ objects: source.attach(clock), clock, history: null, startMs: Infinity });
     machine.failure = null;
     disk.makeDirectory(DIRECTORY);
     runStandbyNode({
       front,
       address: this.#isServer ? null : `${host}:9000`,
       peers: this.#isServer ? [] : this.machines.map((one) => `${one.host}:9000`),
-      sourceName: `${this.source}:9000`,
-      openSource: (done) =>
-        clock.later(() =>
-          done({
-            ok: true,
-            value: new ClusterSource({ ...QUIET, ...access, clock, network, from, bytesPerSecond: 1 << 26 }),
-          }),
-        ),
+      name: host,
+      sourceName: typeof source === 'string' ? `${source}:9000` : 's3://history',
+      openSource: (done) => clock.later(() => done({ ok: true, value: open() })),
       compressions: [],
       setAside: this.setAside,
       clear: () => clearNode(disk),

@@ -17,10 +17,6 @@ const WAIT_MS = 120_000;
 
 afterEach(() => void vi.unstubAllEnvs());
 
-function nodesOf({ ports }: ProcessCluster): string {
-  return ports.map((port) => `127.0.0.1:${port}`).join();
-}
-
 /** Null while the node does not serve. */
 async function read(cluster: ProcessCluster, port: number, ...keys: string[]): Promise<number[] | null> {
   const client = await cluster.connect(port).catch(() => null);
@@ -106,8 +102,7 @@ it.skipIf(!HAS_MINIO)(
 
     const promote = (cluster: ProcessCluster, ...flags: string[]) =>
       cluster.run('promote', '--node', `127.0.0.1:${cluster.ports[0]}`, ...login, ...flags);
-    expect(await promote(standby)).toContain('name a node of the primary with --primary');
-    expect(await promote(standby, '--primary', nodesOf(primary))).toContain('no write is lost');
+    expect(await promote(standby)).toContain('no write is lost');
     await follows(standby);
     await standby.end(standby.ports[0], 'SIGTERM');
     standby.start(standby.ports[0]);

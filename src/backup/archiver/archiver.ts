@@ -17,9 +17,10 @@ import type { Clock } from '../../io/clock.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Random } from '../../io/random.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
+import { TERM } from '../../tools/inspect/new_store.ts';
 import { type MarkedEntry, NO_MOMENT } from '../../wire/backup/history_transfer.ts';
 import { again, CLOCK_DIFFERENCE_MS_MAX, type Cut, CutTaker } from '../cluster/cut_taker.ts';
-import type { HeldGroup } from '../cluster/held_tables.ts';
+import { type HeldGroup, HeldTables } from '../cluster/held_tables.ts';
 import { NodeLinks } from '../cluster/node_links.ts';
 import { isLoginRefusal, type RemoteOptions } from '../cluster/remote_tables.ts';
 import { encodeContent } from '../history/contents.ts';
@@ -116,6 +117,8 @@ export class Archiver {
   /** The store has every write that was acknowledged before this time of the monotonic clock. */
   #storedAtMs: number | null = null;
   #pending: PendingBase | null = null;
+  /** The first object of a chain that begins at a promoted cluster's origin. */
+  #origin: { readonly chain: Chain; readonly moment: LogName } | null = null;
   #baseBytes = 0;
   /** Until a task has succeeded once, an error that needs a person ends the archiver. */
   readonly #hasSucceeded = new Set<Task>();
@@ -273,6 +276,8 @@ export class Archiver {
     let history: string | null = null;
     /** How long the last two cuts took to store. An outage prolongs only one. */
     let tookMs = [0, 0];
+    /** The store has nothing of a promoted cluster yet. */
+    let isNewSuccessor = false;
     if (following !== null) yield* this.#recallNodes();
     for (;;) {
       yield* this.#waits.until(() => this.#waiting.length > 0);
@@ -302,6 +307,7 @@ export class Archiver {
         yield* this.#retry('log', () => noteSwitches(this.#store, switches));
         if (following !== null) yield* this.#resume(cut.history);
         else yield* this.#retry('log', () => shipper.chooseName(cut.history));
+        isNewSuccessor = following !== null && shipper.chain === null && cut.ancestors.length > 0;
         continue;
       }
       if (following !== null) yield* this.#retry('log', () => this.#knownNodes.save(cut));
@@ -309,6 +315,9 @@ export class Archiver {
       if (following !== null && this.#isLeft(cut) && (chain === null || hasAll(chain, cut))) {
         this.#waiting.shift();
         this.#waits.wake();
+      } else if (isNewSuccessor) {
+        isNewSuccessor = false;
+        yield* this.#beginAtOrigin(cut);
       } else if (chain === null) {
         onEvent({ type: 'begun', history: yield* shipper.begin(cut) });
         this.#onShipped(cut);
@@ -325,6 +334,26 @@ export class Archiver {
         }
       }
     }
+  }
+
+  /** Makes the cluster's first state a moment, so that the history has all its writes. The nodes may no longer have that state. */
+  *#beginAtOrigin(cut: Cut): Steps<void> {
+    const parts = { ...this.#options, cuts: this.#cuts, links: this.#logLinks, waits: this.#waits };
+    const groups = yield* this.#retry('log', function* () {
+      return parts.cuts.history === cut.history ? yield* new HeldTables(parts).holdOrigin(cut.history) : null;
+    });
+    this.#logLinks.close();
+    if (groups === null) return;
+    const entries = groups.map(({ group, end, index }) => ({ group, end, index, term: TERM }));
+    // The origin may have writes from after the time of the standby's last moment, but none from after its promotion.
+    const [{ timeMs: lastMs, heldAtMs = 0 }] = cut.ancestors;
+    const timeMs = Math.min(Math.max(lastMs + 1, heldAtMs), cut.timeMs);
+    this.#options.onEvent({
+      type: 'begun',
+      history: yield* this.#shipper.begin({ ...cut, timeMs, entries }),
+    });
+    const { chain } = this.#shipper;
+    this.#origin = chain && { chain, moment: chain.last };
   }
 
   *#resume(history: string): Steps<void> {
@@ -436,13 +465,18 @@ export class Archiver {
     };
     const taker = new BaseTaker(parts, pieces);
     // The tables will have all that the chain has now.
-    const firstSequence = chain.last.sequence;
+    let firstSequence = chain.last.sequence;
     try {
-      const groups = yield* taker.hold(
-        cut.history,
-        cut.entries.map(({ group }) => group),
-      );
-      const pending: PendingBase = { chain, groups, moment: null };
+      const first = chain.base === null && this.#origin?.chain === chain ? this.#origin.moment : null;
+      const origin = first && (yield* taker.holdOrigin(cut.history));
+      const groups =
+        origin ??
+        (yield* taker.hold(
+          cut.history,
+          cut.entries.map(({ group }) => group),
+        ));
+      const pending: PendingBase = { chain, groups, moment: origin && first };
+      firstSequence = pending.moment?.sequence ?? firstSequence;
       this.#pending = pending;
       this.#onStored(chain);
       const content = yield* taker.upload();

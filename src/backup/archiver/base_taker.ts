@@ -32,7 +32,7 @@ export class BaseTaker {
   readonly #parts: BaseParts;
   readonly #pieces: Pieces;
   readonly #tables: HeldTables;
-  #held: readonly (HeldGroup & Replica)[] = [];
+  #held: readonly (HeldGroup & Pick<Replica, 'node'>)[] = [];
   #doneBytes = 0;
   #totalBytes = 0;
 
@@ -48,6 +48,14 @@ export class BaseTaker {
     const rank: Rank = ({ node, leads }, group) => (node === last.get(group) ? 0 : 1 + Number(leads));
     this.#held = yield* this.#tables.hold(history, groups, rank);
     return this.#held;
+  }
+
+  /** Null if the nodes no longer have it. */
+  *holdOrigin(history: string): Steps<readonly HeldGroup[] | null> {
+    const held = yield* this.#tables.holdOrigin(history);
+    // The next base prefers no node.
+    this.#held = held?.map((group) => ({ ...group, node: 0 })) ?? [];
+    return held;
   }
 
   *upload(): Steps<BaseObject> {

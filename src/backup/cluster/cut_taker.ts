@@ -125,6 +125,8 @@ export class CutTaker {
   leftHistory: string | null = null;
   /** The caller has got a cut with all writes of a retired cluster. One that may have failed to store it sets this back. */
   hasLastCut = false;
+  /** Whether it may go on with an unrelated cluster at the named address. Otherwise that is only the `stranger`. */
+  takesStranger = true;
   /** When a node of the cluster last answered, on the monotonic clock. */
   heardAtMs = Number.NEGATIVE_INFINITY;
   readonly #options: CutTakerOptions;
@@ -164,6 +166,22 @@ export class CutTaker {
   get parting(): MarkedAncestor | null {
     if (!this.#isRetired) return null;
     return this.#successor?.marked.ancestors?.[this.#successor.generation] ?? null;
+  }
+
+  /** The history of an unrelated cluster at the named address, if the followed one is gone and was never left for a successor. */
+  get stranger(): string | null {
+    const { marked } = this.#seed;
+    if (!marked?.ok || !this.#isGone || this.leftHistory !== null || this.#answered(this.#all).length > 0)
+      return null;
+    const { history, successor, ancestors = [] } = marked.value;
+    const lineage = [...this.ancestors, ...ancestors].map((one) => one.history);
+    const isRelated =
+      successor !== undefined || lineage.some((one) => one === history || one === this.history);
+    return isRelated ? null : history;
+  }
+
+  get #isGone(): boolean {
+    return this.#options.clock.monotonicMs() >= (this.#failingSinceMs ?? Number.POSITIVE_INFINITY) + GONE_MS;
   }
 
   /** See `Cut`. */
@@ -310,14 +328,17 @@ export class CutTaker {
   /** Like `mark`, and goes on with a successor that is known by now. @param mayLeave Also if the cluster has writes to give. */
   *#markLatest(mayLeave: boolean): Steps<Marks & { readonly successor: readonly string[] }> {
     const { clock } = this.#options;
-    const isGone = clock.monotonicMs() >= (this.#failingSinceMs ?? Number.POSITIVE_INFINITY) + GONE_MS;
+    const named = formatAddress(this.#options.from);
     if (this.#isRetired || this.#failingSinceMs !== null) this.#search.ask();
     // Its last cut must not pass for the present while the successor is about to answer.
     if (this.#isRetired && this.#failingSinceMs === null)
       yield* this.#waits.until(() => this.#successor !== null || !this.#search.isBusy, MARK_MS);
     const next = this.#successor;
-    if (next?.marked.history && (isGone || (mayLeave && this.#isRetired))) this.#moveTo(next);
-    else if (isGone && this.leftHistory === null) this.#trustSeed();
+    const isOver = this.#isRetired
+      ? mayLeave
+      : next?.address === named && !next.marked.ancestors?.[next.generation].isPlanned;
+    if (next?.marked.history && (this.#isGone || isOver)) this.#moveTo(next);
+    else if (this.takesStranger) this.history = this.stranger ?? this.history;
     const wasRetired = this.#isRetired;
     const sinceMs = this.#failingSinceMs ?? clock.monotonicMs();
     try {
@@ -328,7 +349,7 @@ export class CutTaker {
       if (!this.#isRetired) {
         // A standby that the cluster has forgotten may have been promoted for a drill.
         this.#search.keepOnly(standbys);
-        if (!standbys.includes(this.#successor?.address ?? '')) this.#successor = null;
+        if (![named, ...standbys].includes(this.#successor?.address ?? '')) this.#successor = null;
       }
       const isNews = this.#isRetired && !wasRetired && this.#options.followsSuccessor === true;
       return isNews ? yield* this.#markLatest(mayLeave) : { ...marks, successor };
@@ -350,15 +371,6 @@ export class CutTaker {
     this.#successor = this.#failingSinceMs = null;
     this.#isRetired = this.hasLastCut = false;
     this.#search.keepOnly([]);
-  }
-
-  /** Takes an unrelated cluster at the named address for the one that the user means, if no node of the last one answers. */
-  #trustSeed(): void {
-    const { marked } = this.#seed;
-    if (!marked?.ok || marked.value.history === null || this.#answered(this.#all).length > 0) return;
-    const { history, successor } = marked.value;
-    if (successor === undefined && !this.ancestors.some((one) => one.history === history))
-      this.history = history;
   }
 
   /** Notes where an answer to MARK points, and whether it is a successor's. */

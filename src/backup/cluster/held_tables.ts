@@ -4,7 +4,7 @@
  */
 
 import { type Address, formatAddress } from '../../base/address.ts';
-import { CorruptionError } from '../../base/errors.ts';
+import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { GroupId } from '../../log/entry.ts';
@@ -13,7 +13,7 @@ import type { Waits } from '../waits.ts';
 import { again, type CutTaker, coversAllSlots, type Replica } from './cut_taker.ts';
 import { titleOf } from './log_reader.ts';
 import type { NodeLinks } from './node_links.ts';
-import type { RemoteTables } from './remote_tables.ts';
+import { isLoginRefusal, type RemoteTables } from './remote_tables.ts';
 
 /** Well below the time after which a node releases the tables of a silent connection. */
 const RENEWAL_MS = 30_000;
@@ -45,6 +45,16 @@ export function* retryElsewhereOnDamage(link: RemoteTables, check: Steps<void>):
   }
 }
 
+/** A node that refuses the question for good has none to give. */
+function* originAt(link: RemoteTables, history: string): Steps<KeptGroup[]> {
+  try {
+    return yield* link.ask<KeptGroup[]>('ORIGIN', history);
+  } catch (error) {
+    if (error instanceof EnvelopeError && error.code === 'REPLY' && !isLoginRefusal(error)) return [];
+    throw error;
+  }
+}
+
 export class HeldTables {
   readonly #parts: HoldingParts;
   #holders: readonly RemoteTables[] = [];
@@ -69,8 +79,7 @@ export class HeldTables {
     const held = new Map<GroupId, HeldGroup>();
     const sorted = (): HeldGroup[] => [...held.values()].sort((a, b) => a.group - b.group);
     for (const link of nodes) {
-      for (const kept of yield* link.ask<KeptGroup[]>('ORIGIN', history))
-        held.getOrInsert(kept.group, { ...kept, link });
+      for (const kept of yield* originAt(link, history)) held.getOrInsert(kept.group, { ...kept, link });
       if (!coversAllSlots(sorted())) continue;
       this.#holders = [...new Set(held.values().map((one) => one.link))];
       this.#renewedAtMs = clock.monotonicMs();

@@ -69,7 +69,8 @@ export class ClusterSource implements Source {
 
   *openBase(wanted: string | null): Steps<Base> {
     const links = this.#baseLinks;
-    const { history, groups } = yield* this.#cuts.findGroups();
+    this.#cuts.takesStranger = wanted === null;
+    const { history, groups } = yield* this.#namingStranger(this.#cuts.findGroups());
     const { ancestors, members, standbys } = this.#cuts;
     const isSwitch = ancestors.some((one) => one.history === wanted);
     if (wanted !== null && history !== wanted && !isSwitch) throw otherHistory(this.address, wanted, history);
@@ -120,7 +121,10 @@ export class ClusterSource implements Source {
     for (let mayDelayAtMs = 0; ;) {
       yield* intake.awaitApplied(UNAPPLIED_BYTES_MAX);
       const [beganAtMs, timeMs] = [clock.monotonicMs(), Math.floor(this.wallMs())];
-      const cut = yield* this.#cuts.take(isKnown, beganAtMs >= mayDelayAtMs ? 'may wait' : 'never wait');
+      if (log.last.index > 0) this.#cuts.takesStranger = false;
+      const cut = yield* this.#namingStranger(
+        this.#cuts.take(isKnown, beganAtMs >= mayDelayAtMs ? 'may wait' : 'never wait'),
+      );
       if (cut === 'overtaken') {
         intake.onBehind();
         yield* this.#waits.pause(RETRY_SHARE * intervalMs);
@@ -172,6 +176,16 @@ export class ClusterSource implements Source {
     this.#waits.wake();
   }
 
+  /** The copy's cluster or its successor may still answer later. */
+  *#namingStranger<Value>(steps: Steps<Value>): Steps<Value> {
+    try {
+      return yield* steps;
+    } catch (error) {
+      const { history, stranger, takesStranger } = this.#cuts;
+      throw takesStranger || stranger === null ? error : otherHistory(this.address, `${history}`, stranger);
+    }
+  }
+
   *#fetch({ history, timeMs, mark, entries, members, standbys }: Cut, intake: Intake): Steps<Gap | null> {
     const { address } = this;
     const { log } = intake;
@@ -207,8 +221,6 @@ export class ClusterSource implements Source {
   #gapTo(own: string): Gap {
     const { history, ancestors } = this.#cuts;
     if (ancestors.some((one) => one.history === own)) return SWITCH;
-    // The copy's cluster may answer again.
-    this.#cuts.history = own;
     throw otherHistory(this.address, own, `${history}`);
   }
 

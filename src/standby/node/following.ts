@@ -3,6 +3,15 @@
  * nothing: the last moment stays on show, and the step is tried again.
  */
 
+import { isLoginRefusal } from '../../backup/cluster/remote_tables.ts';
+import {
+  Follower,
+  type FollowerEvent,
+  type FollowerOptions,
+  type Progress,
+} from '../../backup/follower/follower.ts';
+import type { Source } from '../../backup/follower/source.ts';
+import type { Replay } from '../../backup/restore/replay.ts';
 import { CorruptionError, EnvelopeError, toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
@@ -11,7 +20,6 @@ import { resultOf, runSteps, type Steps } from '../../io/steps.ts';
 import { storeKey } from '../../kv/records/key_space.ts';
 import { decodeStored } from '../../kv/records/stored_value.ts';
 import { SYSTEM_BUCKET } from '../../kv/requests/request.ts';
-import type { Standby } from '../views/standby.ts';
 import type { StandbyStatus } from '../../server/options/standby_options.ts';
 import { GROUP } from '../../tools/inspect/new_store.ts';
 import { packEntries, unpackEntries } from '../../wire/backup/history_transfer.ts';
@@ -22,10 +30,9 @@ import {
   PROBE_KEY,
   type StandbyState,
 } from '../../wire/backup/promotion.ts';
-import { isLoginRefusal } from '../../backup/cluster/remote_tables.ts';
-import { Follower, type FollowerEvent, type FollowerOptions, type Progress } from '../../backup/follower/follower.ts';
-import type { Source } from '../../backup/follower/source.ts';
-import type { Replay } from '../../backup/restore/replay.ts';
+import { INVITATION_KEY, parseInvitation } from '../../wire/backup/succession.ts';
+import type { Standby } from '../views/standby.ts';
+import type { Announcer } from './announcer.ts';
 import { Lockout } from './lockout.ts';
 
 /** A request of `envelopedb promote` waits at most this long for an idle loop. */
@@ -45,6 +52,8 @@ export interface FollowingOptions extends FollowerOptions {
   readonly indexes: string;
   /** The file of `Lockout`. */
   readonly lockout: string;
+  /** It is used if the source is a history. */
+  readonly announcer: Announcer | null;
   readonly front: Pick<Standby, 'show' | 'release' | 'setLockedOut'>;
 }
 
@@ -81,6 +90,8 @@ export class Following {
   /** See `StandbyState`. */
   get primary(): Pick<StandbyState, 'primary' | 'hearsPrimary' | 'isLockedOut'> {
     const { addresses = [], silentMs = Number.POSITIVE_INFINITY } = this.#options.source.contact?.() ?? {};
+    const { source, announcer } = this.#options;
+    if (source.contact === undefined && announcer !== null) return announcer.primary;
     return { primary: addresses, hearsPrimary: silentMs < CONTACT_MS, isLockedOut: this.#lockout.isOn };
   }
 
@@ -260,11 +271,16 @@ export class Following {
     const { front, indexes, clock, logger, source } = this.#options;
     const { history, timeMs, mark, positions } = moment;
     const first = replay.groups.get(GROUP);
-    const probe = first?.store.get(storeKey(SYSTEM_BUCKET, utf8(PROBE_KEY)));
+    const read = (key: string): string | null => {
+      const record = first?.store.get(storeKey(SYSTEM_BUCKET, utf8(key)));
+      return record ? fromUtf8(decodeStored(record).value) : null;
+    };
+    if (source.contact === undefined)
+      this.#options.announcer?.use(parseInvitation(read(INVITATION_KEY), history));
     const isRetired = [...replay.groups.values()].every(({ machine }) => machine.state.retirement);
     const shown = {
       moment: { history, timeMs, mark, positions },
-      probe: probe ? fromUtf8(decodeStored(probe).value) : null,
+      probe: read(PROBE_KEY),
       retirement: (isRetired && first?.machine.state.retirement) || null,
     };
     for (const { machine, store } of replay.groups.values())

@@ -6,6 +6,11 @@
  * one table for each group that a restore adds. None of that grows with the data.
  */
 
+import { linkTables, readCheckpoint } from '../../backup/follower/checkpoint.ts';
+import { copyDirectory, removeInSteps } from '../../backup/follower/copy.ts';
+import { firstIndexAfter } from '../../backup/restore/first_index.ts';
+import { Replay, type ReplayOptions } from '../../backup/restore/replay.ts';
+import { type NewNodeOptions, newNodeOf } from '../../backup/restore/restore_node.ts';
 import { parseAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError } from '../../base/errors.ts';
@@ -31,11 +36,6 @@ import {
   type Promotion,
   planText,
 } from '../../wire/backup/promotion.ts';
-import { linkTables, readCheckpoint } from '../../backup/follower/checkpoint.ts';
-import { copyDirectory, removeInSteps } from '../../backup/follower/copy.ts';
-import { firstIndexAfter } from '../../backup/restore/first_index.ts';
-import { Replay, type ReplayOptions } from '../../backup/restore/replay.ts';
-import { type NewNodeOptions, newNodeOf } from '../../backup/restore/restore_node.ts';
 import { type StandbyFiles, syncStore } from './standby_files.ts';
 
 /** What each group skips under a plan without a time, as nodes of peer revision 21 do. */

@@ -13,6 +13,7 @@
  * - `set-aside-N`: the data that the node had before it became a standby. Only the operator deletes it.
  */
 
+import { removeInSteps } from '../../backup/follower/copy.ts';
 import { DiskError, EnvelopeError } from '../../base/errors.ts';
 import type { Retirement } from '../../base/retirement.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
@@ -36,7 +37,6 @@ import { DiscoveryFiles } from '../../server/discovery/discovery_files.ts';
 import { type NodeOptions, secretsOf } from '../../server/options/node_options.ts';
 import { withFile } from '../../tools/inspect/read_around.ts';
 import type { Plan } from '../../wire/backup/promotion.ts';
-import { removeInSteps } from '../../backup/follower/copy.ts';
 
 const VERSION = 1;
 const ID_FILE = 'ID';

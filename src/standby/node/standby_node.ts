@@ -16,6 +16,7 @@ import type { ReplayOptions } from '../../backup/restore/replay.ts';
 import { Waits } from '../../backup/waits.ts';
 import { isSameStored, storedAddress } from '../../base/address.ts';
 import { DiskError, EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
+import { plainName } from '../../base/follower_report.ts';
 import { sometimes } from '../../base/rare.ts';
 import type { Retirement } from '../../base/retirement.ts';
 import type { Compression } from '../../io/compression.ts';
@@ -37,6 +38,7 @@ import {
 import { digestOfId } from '../../wire/backup/succession.ts';
 import { addressesIn } from '../promotion/promotion_parts.ts';
 import { openFront, standbyOf } from '../views/open_front.ts';
+import { Announcer } from './announcer.ts';
 import { Following } from './following.ts';
 import { NodeWatch } from './node_watch.ts';
 import { Preparation } from './preparation.ts';
@@ -60,6 +62,8 @@ export interface StandbyNodeOptions {
   readonly address: string | null;
   /** All nodes of the standby. */
   readonly peers: readonly string[];
+  /** Under this name a standby of a history reports to its primary. Without one it does not. */
+  readonly name?: string;
   /** As the operator has written it. */
   readonly sourceName: string;
   /** Called only if the node is a standby, until it succeeds. */
@@ -197,7 +201,16 @@ class StandbyNode {
     const source = yield* this.#openSource();
     const front = yield* this.#openFront();
     const standby = standbyOf(front);
+    const { name } = this.#options;
+    // The cluster that it finds next may be the one that it is about to join.
+    const isSilent = (): boolean => 'plan' in this.#stage;
+    const lag = (): StandbyStatus | null => (isSilent() ? null : this.#status());
+    const announcer =
+      name === undefined
+        ? null
+        : new Announcer({ options: given, name: plainName(name), digest: this.#digest, lag });
     const following = new Following({
+      announcer,
       disk,
       clock,
       logger,
@@ -207,8 +220,7 @@ class StandbyNode {
       directory: this.#files.copy,
       indexes: this.#files.indexes,
       lockout: this.#files.lockout,
-      // The cluster that it finds next may be the one that it is about to join.
-      isSilent: () => 'plan' in this.#stage,
+      isSilent,
       journalLimits: standby.journalLimits,
       front: standby,
     });
@@ -235,6 +247,7 @@ class StandbyNode {
     yield* this.#waits.until(() => !isServing);
     this.#preparation?.close();
     yield* following.close();
+    announcer?.use(null);
     return isStopped ? 'stopped' : 'committed';
   }
 

@@ -11,6 +11,7 @@
  * The new cluster's number is a hash of the plan. So nodes that two tools have given different plans refuse each other.
  */
 
+import { titleOf } from '../../backup/cluster/log_reader.ts';
 import { type Address, formatAddress, isLoopback, isSameAddress, isWildcard } from '../../base/address.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import { isInFavourOf } from '../../base/retirement.ts';
@@ -23,7 +24,6 @@ import {
   planText,
   type StandbyState,
 } from '../../wire/backup/promotion.ts';
-import { titleOf } from '../../backup/cluster/log_reader.ts';
 import { PromotionLink } from './promotion_link.ts';
 import { addressesIn, inParallel, type PromoteOptions, refused, type Surveyed } from './promotion_parts.ts';
 import { announceSuccessor, isPrimaryLost, retirePrimary } from './retire_primary.ts';

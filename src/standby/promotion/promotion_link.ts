@@ -1,6 +1,8 @@
 /** The client side of STANDBY, for one node. It sends one request at a time, and repeats it after a passing failure. */
 
 import { decode, encode } from '@msgpack/msgpack';
+import { isRetryable } from '../../backup/cluster/remote_tables.ts';
+import { begin } from '../../backup/waits.ts';
 import { type Address, formatAddress } from '../../base/address.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import type { CommandParts } from '../../client/command_connection.ts';
@@ -12,8 +14,6 @@ import { fromUtf8 } from '../../codec/bytes.ts';
 import type { Secrets } from '../../io/secrets.ts';
 import type { Steps } from '../../io/steps.ts';
 import { type AnswerTo, PROMOTION_REQUEST, type PromotionRequest } from '../../wire/backup/promotion.ts';
-import { isRetryable } from '../../backup/cluster/remote_tables.ts';
-import { begin } from '../../backup/waits.ts';
 
 const PAUSE_MS = 50;
 const DIAL_MS = 3000;

@@ -1,12 +1,12 @@
 /** What the steps of `envelopedb promote` share. */
 
+import { begin } from '../../backup/waits.ts';
 import { type Address, parseAddresses } from '../../base/address.ts';
 import { EnvelopeError, type Outcome } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Random } from '../../io/random.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
 import type { PrimaryState, StandbyState } from '../../wire/backup/promotion.ts';
-import { begin } from '../../backup/waits.ts';
 import type { LinkSeams, PromotionLink } from './promotion_link.ts';
 
 export interface PromoteOptions extends LinkSeams {

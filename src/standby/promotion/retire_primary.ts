@@ -1,11 +1,11 @@
 /** The steps of a promotion that concern the primary. `kv/retire.ts` says why a switch then loses nothing. */
 
+import { isRetryable } from '../../backup/cluster/remote_tables.ts';
 import { type Address, formatAddress } from '../../base/address.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
 import { isInFavourOf, type Retirement } from '../../base/retirement.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { Plan, PrimaryState, StandbyState } from '../../wire/backup/promotion.ts';
-import { isRetryable } from '../../backup/cluster/remote_tables.ts';
 import { PromotionLink } from './promotion_link.ts';
 import { addressesIn, inParallel, type PromoteOptions, refused, type Surveyed } from './promotion_parts.ts';
 

@@ -5,6 +5,9 @@
  * still has the key as it was promoted, and the old node lacks it.
  */
 
+import { linkTables } from '../../backup/follower/checkpoint.ts';
+import { Replay, type ReplayedGroup, type ReplayOptions } from '../../backup/restore/replay.ts';
+import { exportStoredKey } from '../../backup/undo/stored_key.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { hasKey, SLOTS, slotOf } from '../../codec/slots.ts';
@@ -24,9 +27,6 @@ import { type Entry, type KindRecord, toBuffer } from '../../tools/exchange/reco
 import { GROUP } from '../../tools/inspect/new_store.ts';
 import { HISTORY_KEY, packEntries } from '../../wire/backup/history_transfer.ts';
 import { CARRIED_BYTES_MAX, type GroupIndex, type Promotion } from '../../wire/backup/promotion.ts';
-import { linkTables } from '../../backup/follower/checkpoint.ts';
-import { Replay, type ReplayedGroup, type ReplayOptions } from '../../backup/restore/replay.ts';
-import { exportStoredKey } from '../../backup/undo/stored_key.ts';
 import { bytesIn, itemsIn, type PromotionLink } from './promotion_link.ts';
 
 const WAIT_MS = 60_000;

@@ -14,12 +14,7 @@ import { isWrite } from '../../kv/operations/operation.ts';
 import { answerBytes } from '../../kv/operations/request_batch.ts';
 import { toWallMs } from '../../kv/records/wall_time.ts';
 import { answerTooLong, OK } from '../../kv/requests/answers.ts';
-import {
-  ANSWER_BYTES_MAX,
-  type Evaluated,
-  type Guard,
-  type Transaction,
-} from '../../kv/requests/request.ts';
+import { ANSWER_BYTES_MAX, type Evaluated, type Guard, type Transaction } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { isWork } from '../../kv/slices.ts';
 import { hasMessages } from '../../kv/transactions/messages.ts';
@@ -29,9 +24,9 @@ import { branchOf, runPoints } from '../../kv/transactions/transaction.ts';
 import type { Work } from '../../kv/work.ts';
 import { decideGuards } from '../../replica/watch_guards.ts';
 import type { LockAccess } from '../../server/cluster/shards/lock_access.ts';
+import { NO_MESSAGES, READ_ONLY } from '../../server/cluster/standby/refusals.ts';
 import { LockedShards } from '../../server/cluster/transactions/locked_shards.ts';
 import { TransactionPlan } from '../../server/cluster/transactions/transaction_plan.ts';
-import { NO_MESSAGES, READ_ONLY } from '../../server/cluster/standby/refusals.ts';
 import type { View } from './view.ts';
 import type { ViewGroup } from './view_group.ts';
 

@@ -19,16 +19,24 @@ import { Slices } from '../../kv/slices.ts';
 import type { StateMachine } from '../../kv/state_machine.ts';
 import { DEFAULT_SCRIPT_LIMITS } from '../../kv/transactions/script_limits.ts';
 import type { Store } from '../../lsm/store.ts';
-import { DEFAULT_TIMEOUTS } from '../../server/options/node_options.ts';
-import type { StandbyOptions } from '../../server/options/standby_options.ts';
 import { interpreterOf, type SharedParts } from '../../server/cluster/groups/host_group.ts';
 import { type Done, type Requester, STOPPING } from '../../server/cluster/routing/router_job.ts';
 import { isError, type ShardCalls } from '../../server/cluster/shards/shard_calls.ts';
 import type { StandbyFront, StandbyParts } from '../../server/cluster/standby/front.ts';
+import {
+  BEHIND,
+  changesPrimary,
+  isOwn,
+  LOADING,
+  LOCKED_OUT,
+  READ_ONLY,
+  unwrapped,
+} from '../../server/cluster/standby/refusals.ts';
+import { DEFAULT_TIMEOUTS } from '../../server/options/node_options.ts';
+import type { StandbyOptions } from '../../server/options/standby_options.ts';
 import type { Copy, Moment } from './copy.ts';
 import { Evaluations } from './evaluations.ts';
 import { isFeedAhead, needsLaterMoment, refusalOfLevel, withoutBounds } from './read_levels.ts';
-import { BEHIND, changesPrimary, isOwn, LOADING, LOCKED_OUT, READ_ONLY, unwrapped } from '../../server/cluster/standby/refusals.ts';
 import { ShownCopy } from './shown_copy.ts';
 import type { View } from './view.ts';
 

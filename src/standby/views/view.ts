@@ -18,10 +18,10 @@ import { finishOf } from '../../kv/shard/intents.ts';
 import type { StateMachine } from '../../kv/state_machine.ts';
 import { mayReach } from '../../kv/transactions/reach.ts';
 import type { Work } from '../../kv/work.ts';
-import { reportsRevision } from '../../server/connection/command_class.ts';
 import type { Done, Requester } from '../../server/cluster/routing/router_job.ts';
 import { isError, orDefect, type ShardCalls } from '../../server/cluster/shards/shard_calls.ts';
 import { ShardReads } from '../../server/cluster/transactions/shard_reads.ts';
+import { reportsRevision } from '../../server/connection/command_class.ts';
 import { withEarlyChanges } from './early_feed.ts';
 import type { RunReads, ViewGroup } from './view_group.ts';
 

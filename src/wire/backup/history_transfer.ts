@@ -45,7 +45,7 @@ export interface Marked {
   readonly standbys?: readonly string[];
 }
 
-export type MarkedAncestor = Pick<Ancestor, 'history' | 'timeMs' | 'isPlanned'>;
+export type MarkedAncestor = Pick<Ancestor, 'history' | 'timeMs' | 'heldAtMs' | 'isPlanned'>;
 
 /** The answer to CONFIRM. */
 export interface Confirmed {

@@ -52,7 +52,7 @@ export interface Promotion {
 }
 
 /** A cluster whose place was taken by this one, or by another of its ancestors. */
-export interface Ancestor extends Pick<Plan, 'history' | 'timeMs' | 'ids'> {
+export interface Ancestor extends Pick<Plan, 'history' | 'timeMs' | 'heldAtMs' | 'ids'> {
   /** It had retired, so its successor has all its writes. */
   readonly isPlanned: boolean;
   readonly addresses: readonly string[];
@@ -61,10 +61,10 @@ export interface Ancestor extends Pick<Plan, 'history' | 'timeMs' | 'ids'> {
 /** The nearest comes first. */
 export function ancestorsOf(promotion: Promotion | null): Ancestor[] {
   if (promotion === null) return [];
-  const { history, timeMs, ids, retired, primary } = promotion.plan;
+  const { history, timeMs, heldAtMs = timeMs, ids, retired, primary } = promotion.plan;
   const addresses = primary === undefined ? [] : [...new Set([...primary, ...(retired ?? [])])];
   const all = [
-    { history, timeMs, ids, isPlanned: retired !== null, addresses },
+    { history, timeMs, heldAtMs, ids, isPlanned: retired !== null, addresses },
     ...(promotion.earlier ?? []),
   ];
   return all.slice(0, ANCESTORS_MAX);

@@ -7,6 +7,7 @@
  * - `SUCCESSION TELL id...`, from the successor. It answers `RETIRED`, or `UNKNOWN`.
  * - `SUCCESSION ASK digest...`, from the primary. It answers the ids of the promoted nodes, `UNKNOWN`, or for a standby
  *   `CURRENT` if its primary answers it, and else `FOLLOWING`.
+ * - `SUCCESSION FOLLOWS secret name digest lag`, from a standby of a history. It answers `FOLLOWING`, or `UNKNOWN`.
  */
 
 import { utf8 } from '../../codec/bytes.ts';
@@ -24,4 +25,26 @@ export const SUCCESSION_WORDS_MAX = 256;
 
 export function digestOfId(secrets: Pick<Secrets, 'sha256'>, id: string): string {
   return secrets.sha256(utf8(`standby ${id}`));
+}
+
+/** The key in the system bucket that holds an `Invitation`, as JSON. */
+export const INVITATION_KEY = 'invitation';
+
+/** A cluster with a continuous backup stores it, so that a standby of that backup can report without a login. */
+export interface Invitation {
+  /** A restored or promoted cluster has another, and so ignores the invitation. */
+  readonly history: string;
+  readonly secret: string;
+  /** The addresses at which the backup reaches the members. */
+  readonly members: readonly string[];
+  /** Those of the configuration. */
+  readonly configured: string;
+}
+
+export function parseInvitation(
+  text: string | null | undefined,
+  history: string | null | undefined,
+): Invitation | null {
+  const invitation: Invitation | null = JSON.parse(text ?? 'null');
+  return invitation?.history === history ? invitation : null;
 }

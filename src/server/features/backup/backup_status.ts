@@ -3,15 +3,20 @@
  * has one. So a backup that dies is missed also after all nodes have restarted, until an operator runs BACKUP FORGET.
  */
 
+import { formatAddress } from '../../../base/address.ts';
 import type { BackupState } from '../../../base/backup_state.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import type { Connection } from '../../../io/network.ts';
 import { type RequestOf, SYSTEM_BUCKET } from '../../../kv/requests/request.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
 import { integerIn } from '../../../protocol/arguments.ts';
 import { errorReply, type Reply } from '../../../protocol/reply.ts';
 import { HISTORY_KEY, NO_MOMENT } from '../../../wire/backup/history_transfer.ts';
+import { INVITATION_KEY, type Invitation, parseInvitation } from '../../../wire/backup/succession.ts';
 import { routeAside } from '../../cluster/pipeline.ts';
 import { readSystemKey } from '../../cluster/system_keys.ts';
+import { memberAddress } from '../../connection/member_address.ts';
+import { secretsOf } from '../../options/node_options.ts';
 import { transferReply } from './transfer_reply.ts';
 
 type Shards = Parameters<typeof routeAside>[0];
@@ -20,6 +25,7 @@ type Shards = Parameters<typeof routeAside>[0];
 const BACKUP_KEY = 'backup';
 /** A backup that has no moment does not contradict another that has reported one within this time. */
 const OTHER_BACKUP_MS = 5000;
+const SECRET_BYTES = 16;
 
 interface Report {
   /** On the monotonic clock. */
@@ -50,7 +56,7 @@ export class BackupStatus {
   }
 
   /** @param args The age in milliseconds, or `NO_MOMENT`. A backup that has not read its store yet gives neither. */
-  report([word]: readonly Uint8Array[]): Reply {
+  report([word]: readonly Uint8Array[], connection: Connection): Reply {
     const { options } = this.#shards;
     const nowMs = options.clock.monotonicMs();
     this.#refresh();
@@ -66,7 +72,7 @@ export class BackupStatus {
       };
     }
     this.#report = { moment, stored: this.#stored };
-    if (!this.#hasBackup) this.#remember();
+    this.#remember(connection);
     return transferReply(options, []);
   }
 
@@ -84,11 +90,23 @@ export class BackupStatus {
     if (!this.#hasBackup && stored !== this.#report?.stored) this.#report = null;
   }
 
-  #remember(): void {
-    const { replica } = this.#shards.first;
+  /** A backup that was forgotten gets a new secret, which ends the reports of whoever has the old one. */
+  #remember(connection: Connection): void {
+    const { options, first, retirement } = this.#shards;
+    const { replica } = first;
     const history = readSystemKey(this.#shards, HISTORY_KEY);
-    if (this.#isStoring || !replica.isLeader || !history) return;
+    if (this.#isStoring || !replica.isLeader || !history || retirement !== null) return;
+    const stored = replica.raft.configuration.members.map(({ address }) => address);
+    const known = readInvitation(this.#shards);
+    if (known?.configured === stored.join()) return;
+    const invitation: Invitation = {
+      history,
+      secret: known?.secret ?? secretsOf(options).random(SECRET_BYTES),
+      members: stored.flatMap((one) => memberAddress(one, connection, 0) ?? []).map(formatAddress),
+      configured: stored.join(),
+    };
     this.#isStoring = true;
+    replica.propose(storing(JSON.stringify(invitation), INVITATION_KEY), () => {});
     replica.propose(storing(history), () => {
       this.#isStoring = false;
     });
@@ -100,6 +118,12 @@ export function hasContinuousBackup(shards: Pick<Shards, 'first'>): boolean {
   return typeof stored === 'string' && stored === readSystemKey(shards, HISTORY_KEY);
 }
 
-function storing(value: string): RequestOf<'set'> {
-  return { type: 'set', bucket: SYSTEM_BUCKET, key: utf8(BACKUP_KEY), value: utf8(value) };
+/** Null unless the cluster has a continuous backup. */
+export function readInvitation(shards: Pick<Shards, 'first'>): Invitation | null {
+  if (!hasContinuousBackup(shards)) return null;
+  return parseInvitation(readSystemKey(shards, INVITATION_KEY), readSystemKey(shards, HISTORY_KEY));
+}
+
+function storing(value: string, key = BACKUP_KEY): RequestOf<'set'> {
+  return { type: 'set', bucket: SYSTEM_BUCKET, key: utf8(key), value: utf8(value) };
 }

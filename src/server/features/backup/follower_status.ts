@@ -27,6 +27,7 @@ import { SystemValue } from '../../cluster/system_value.ts';
 import { secretsOf } from '../../options/node_options.ts';
 import { messageTypes } from '../../peers/node_messages.ts';
 import type { Services } from '../feature.ts';
+import { readInvitation } from './backup_status.ts';
 import { transferReply } from './transfer_reply.ts';
 
 const MessageType = messageTypes({ FollowerReport: 54 });
@@ -119,14 +120,30 @@ export class FollowerStatus {
   enrol(words: readonly Uint8Array[], trusted: Connection | null): Reply {
     const [name, digest, given] = words.map((word) => fromUtf8(word));
     const parsed = parseAddress(given);
-    if (name !== plainName(name) || !/^[\da-f]{64}$/.test(digest) || !parsed.ok)
-      return errorReply('a standby has a plain name, a digest and an address');
+    if (!parsed.ok) return errorReply(parsed.why);
+    return this.#enrol({ name, digest, address: trusted && reachableAt(parsed.value, trusted) });
+  }
+
+  /** Returns whether it has taken the report. @param words The secret of the invitation, the name, the digest and the lag. */
+  reportOfHistoryStandby([secret, name, digest, lag]: readonly Uint8Array[]): boolean {
+    const { shards } = this.#parts;
+    const { sha256 } = secretsOf(shards.options);
+    const invitation = readInvitation(shards);
+    if (lag === undefined || invitation === null || sha256(secret) !== sha256(utf8(invitation.secret)))
+      return false;
+    if (this.#enrol({ name: fromUtf8(name), digest: fromUtf8(digest), address: null }).type === 'error')
+      return false;
+    return this.report([utf8('standby'), name, utf8('permanent'), lag]).type !== 'error';
+  }
+
+  #enrol({ name, digest, address }: KnownStandby): Reply {
+    if (name !== plainName(name) || !/^[\da-f]{64}$/.test(digest))
+      return errorReply('a standby has a plain name and a digest');
     const secrets = secretsOf(this.#parts.shards.options);
     // Its id is no secret any more, and would prove this cluster's own promotion.
     const own = ancestorsOf(readPromotion(this.#parts.shards)).flatMap(({ ids }) => ids);
     if (own.some((id) => digestOfId(secrets, id) === digest))
       return errorReply('this node is a founder of the cluster: repeat envelopedb promote');
-    const address = trusted && reachableAt(parsed.value, trusted);
     const isStored = this.#remember({ use: 'standby', name, digest, address }, 'permanent');
     return transferReply(this.#parts.shards.options, { isStored });
   }

@@ -96,11 +96,9 @@ export class HistorySource {
     if (history === null && first.replica.isLeader) this.#nameHistory();
     const { retirement } = first.stateMachine.state;
     this.#promotion ??= readPromotion(this.#shards);
-    const ancestors = ancestorsOf(this.#promotion).map(({ history, timeMs, isPlanned }) => ({
-      history,
-      timeMs,
-      isPlanned,
-    }));
+    const ancestors = ancestorsOf(this.#promotion).map(
+      ({ ids: _ids, addresses: _addresses, ...shown }) => shown,
+    );
     const { standbys } = this.#shards;
     return transferReply(options, {
       node: options.id,

@@ -57,8 +57,8 @@ const UNGUARDED = feature({
     'backup|read': (args, client, { backups }, done) => done(backups.read(client, args, 'bytes')),
     'backup|hash': (args, client, { backups }, done) => done(backups.read(client, args, 'hash')),
     'backup|mark': (args, client, { history }, done) => done(history.mark(client, args)),
-    'backup|report': (args, _client, { history, status }, done) => {
-      const reply = status.report(args);
+    'backup|report': (args, client, { history, status }, done) => {
+      const reply = status.report(args, client.connection);
       if (reply.type !== 'error') history.onReport();
       done(reply);
     },

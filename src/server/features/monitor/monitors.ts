@@ -75,6 +75,8 @@ export class Monitors implements WordTap {
   onCommand(client: ClientState, command: ClientCommand): void {
     const { used, bucket: current } = client.parser;
     if (used.length === 0 || used.some(({ categories }) => categories.includes('admin'))) return;
+    // This one needs no login, and so is not among them, but carries secrets too.
+    if (used[0].name === 'succession') return;
     // A proxy repeats its client's settings with each call.
     if (client.isRelaying && (command.verb === 'errors' || command.verb === 'consistency')) return;
     const { clock, limits } = this.#seams;

@@ -45,16 +45,18 @@ export const PROMOTION = feature({
     },
     SUCCESSION: {
       group: 'replication',
-      help: ['ASK|TELL word [word...]', 'Tells a primary that its standby was promoted'],
+      help: ['ASK|TELL|FOLLOWS word [word...]', 'Tells a primary that its standby was promoted'],
       ...task('succession', { ...PLAIN, isDirect: true }, 2, 1 + SUCCESSION_WORDS_MAX),
     },
   },
   tasks: {
-    succession([verb, ...args], _client, { options, watch, successor }, done) {
+    succession([verb, ...args], _client, { options, watch, successor, followers }, done) {
       const words = args.map((word) => fromUtf8(word));
       const say = (text: string): void => done({ type: 'simple', text });
       const state = options.standby?.stateAs?.(words[0]);
       if (isWord(verb, 'TELL')) say(watch.onTold(words));
+      else if (isWord(verb, 'FOLLOWS'))
+        say(followers.reportOfHistoryStandby(args) ? SuccessionAnswer.Following : SuccessionAnswer.Unknown);
       else if (!isWord(verb, 'ASK')) done(errorReply('syntax error'));
       else if (state === 'current') say(SuccessionAnswer.Current);
       else if (state === 'following') say(SuccessionAnswer.Following);
