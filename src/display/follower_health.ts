@@ -61,7 +61,7 @@ function ofStandby(field: Field): FollowerHealth[] {
   return [{ use: 'standby', text: state + advice, hasProblem: isFailing || isStale }];
 }
 
-/** What is wrong with a node of a standby, as the rest of a sentence. Null if nothing is. */
+/** Returns the node's problem as words that follow its name, or null if it is healthy. */
 export function troubleOfStandbyNode({
   state,
   lagMs,

@@ -15,7 +15,7 @@ const FINGERPRINT_DIGITS = 12;
 export class KnownNodes {
   readonly #store: HistoryStore;
   readonly #fingerprint: string;
-  /** Of the newest note. */
+  /** The time of the newest note. */
   #timeMs = 0;
   #stored: NodesObject | null = null;
 

@@ -61,7 +61,7 @@ export interface Intake {
 }
 
 export interface Contact {
-  /** Those of its nodes. */
+  /** The addresses of the cluster's nodes. */
   readonly addresses: readonly string[];
   /** For how long none has answered. */
   readonly silentMs: number;

@@ -63,7 +63,7 @@ export interface Switch {
 
 export interface NodesName {
   readonly timeMs: number;
-  /** Of the addresses that the backup was given. */
+  /** A hash of the addresses that the backup was given. */
   readonly fingerprint: string;
 }
 

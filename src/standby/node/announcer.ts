@@ -45,7 +45,7 @@ export class Announcer {
     };
   }
 
-  /** Takes that of each moment. Null ends the reports. */
+  /** Takes the invitation of each moment. Null ends the reports. */
   use(invitation: Invitation | null): void {
     if (JSON.stringify(invitation) === JSON.stringify(this.#invitation)) return;
     for (const question of this.#questions) question.stop();

@@ -37,7 +37,7 @@ export interface Invitation {
   readonly secret: string;
   /** The addresses at which the backup reaches the members. */
   readonly members: readonly string[];
-  /** Those of the configuration. */
+  /** The addresses in the Raft configuration. When they change, the invitation is written again. */
   readonly configured: string;
 }
 

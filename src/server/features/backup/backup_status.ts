@@ -90,7 +90,7 @@ export class BackupStatus {
     if (!this.#hasBackup && stored !== this.#report?.stored) this.#report = null;
   }
 
-  /** A backup that was forgotten gets a new secret, which ends the reports of whoever has the old one. */
+  /** Stores the backup and its invitation. After BACKUP FORGET the secret is new, so the old one stops working. */
   #remember(connection: Connection): void {
     const { options, first, retirement } = this.#shards;
     const { replica } = first;

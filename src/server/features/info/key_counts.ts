@@ -49,7 +49,7 @@ export class KeyCounts {
   /** How many censuses go on although nobody waits for them. */
   #unattended = 0;
   #dueAtMs = Number.NEGATIVE_INFINITY;
-  /** Of the last census in the background. */
+  /** The result of the last background count. */
   #counted: Counts | null = null;
 
   constructor(parts: Pick<Services, 'shards' | 'clock'>) {

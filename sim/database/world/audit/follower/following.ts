@@ -46,7 +46,7 @@ export interface FollowingParts extends Partial<Pick<OutsideParts, 'explains' | 
 
 export class Following {
   readonly random: SimRandom;
-  /** Of the cluster that it follows now. */
+  /** The order of entries in the cluster that it follows now. */
   order: EntryOrder;
   readonly machine: OutsideMachine;
   /** Null if it follows the cluster itself. */
