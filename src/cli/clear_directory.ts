@@ -9,6 +9,7 @@ import {
   isStoreFile,
   isSystemEntry,
   LIST,
+  ORIGIN_DIRECTORY,
   RETIRED_FILE,
   SHARDS_FILE,
   shardOfPath,
@@ -31,6 +32,7 @@ const PARTS = [
   'user-change',
   'probe.tmp',
   'reserve.tmp',
+  ORIGIN_DIRECTORY,
   RETIRED_FILE,
   SHARDS_FILE,
 ] as const;

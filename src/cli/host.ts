@@ -214,6 +214,7 @@ async function standBy(host: Host, { self, peers, former }: StandingBy): Promise
       front: { ...nodeOptionsOf(host, null), listen, address: self },
       address: peers && storedAddress(self),
       peers: peers?.map(storedAddress) ?? [],
+      mayJoin: flags.discover === true,
       name,
       sourceName: standbySettingsOf(flags['standby-of'] ? flags : sourceFlags).source,
       // Only the settings make a node serve reads as a standby.

@@ -26,6 +26,7 @@ export async function runPromote(values: Values): Promise<void> {
     primary: listOf('primary'),
     announced: listOf('announce'),
     isPrimaryLost: values['primary-is-lost'] === true,
+    takesOldUsers: values['with-old-users'] === true,
     waitMs: Number(values['wait-ms']),
     onProgress: (text: string) => void process.stderr.write(`${text}\n`),
   };

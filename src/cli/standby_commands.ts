@@ -28,6 +28,10 @@ export const STANDBY_COMMANDS: readonly Subcommand[] = [
         type: 'flag',
         description: 'The primary is down: give up the writes that the standby lacks',
       },
+      'with-old-users': {
+        type: 'flag',
+        description: 'Also promote a standby that was locked out, and so may lack a change of the users',
+      },
       without: textOption(
         'LIST',
         "The standby's nodes that are down or far behind, and are left out of the cluster",

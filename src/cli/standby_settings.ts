@@ -95,8 +95,19 @@ export async function formerPrimaryIn(disk: Disk, directory: string): Promise<Fo
   return new StandbyFiles(disk, directory).readFormer();
 }
 
+/** Without any `--standby-` login, a retired node dials its successor with its own certificate. */
 export function flagsToFollow(flags: Values, successor: readonly string[]): Values {
-  return { ...flags, 'standby-of': successor.join(), 'standby-history': '', 'encryption-key-file': '' };
+  const hasLogin = ['password-file', 'tls-ca', 'tls-cert'].some((name) => flags[`standby-${name}`]);
+  const own = hasLogin
+    ? []
+    : ['tls-ca', 'tls-cert', 'tls-key'].map((name) => [`standby-${name}`, flags[name]]);
+  return {
+    ...flags,
+    ...Object.fromEntries(own),
+    'standby-of': successor.join(),
+    'standby-history': '',
+    'encryption-key-file': '',
+  };
 }
 
 export function standbySettingsOf(flags: Values): StandbySettings {

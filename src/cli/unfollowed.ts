@@ -82,7 +82,7 @@ export async function runUnfollowed(directory: string, values: Values): Promise<
     else process.exitCode = NOT_ALL_COPIED;
     if (unknown.length > 0)
       process.stderr.write(
-        `it has no replica of the slots ${unknown.map(formatSlots).join(', ')}: run this for the other nodes too\n`,
+        `other nodes of that cluster may have more writes of the slots ${unknown.map(formatSlots).join(', ')}: run this there too\n`,
       );
   } finally {
     await printer.end();

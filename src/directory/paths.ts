@@ -1,6 +1,7 @@
 /** Names of a store's files, relative to its directory. */
 import { DiskError, EnvelopeError } from '../base/errors.ts';
 import type { Disk } from '../io/disk.ts';
+import type { Steps } from '../io/steps.ts';
 
 /** In the order of their creation. */
 export const DIRECTORIES = ['log', 'tables'] as const;
@@ -19,6 +20,8 @@ export const STANDBY_DIRECTORY = 'standby';
 export const STAGE_FILE = 'STAGE';
 export const FORMER_FILE = 'FORMER';
 export const PROMOTED_FILE = '.promoted';
+/** In a promoted node's directory, for a while: see `origin_tables.ts`. */
+export const ORIGIN_DIRECTORY = 'origin-tables';
 
 const TOP = /^(vote-[ab]|snapshot|mend|odd|peer-keys|identity-\d+|(identity|founder|shards)\.json|BACKUP)$/;
 const SHARD = /^shard-(0|[1-9]\d{0,4})$/;
@@ -26,7 +29,7 @@ const IN_SHARD = /^(vote-[ab]|snapshot|mend|odd)$/;
 const WITHIN = { log: /^\d{6,}\.log$/, tables: /^(table-\d+|manifest-\d+|CURRENT)$/ } as const;
 /** Files that a copy leaves out: unfinished ones, the lock, checkpoints of vector indexes, those of a standby's past, and a pending change of `envelopedb user`. */
 const TRANSIENT =
-  /^(LOCK.*|(spare|probe|reserve)\.tmp|user-change|retired|standby|\.promoted|set-aside-\d+|INCOMPLETE-COPY|MOMENT|vectors-\d+|tables\.old|.*\.new)$/;
+  /^(LOCK.*|(spare|probe|reserve)\.tmp|user-change|retired|standby|origin-tables|\.promoted|set-aside-\d+|INCOMPLETE-COPY|MOMENT|vectors-\d+|tables\.old|.*\.new)$/;
 
 /** Entries that file systems and desktops create in otherwise empty directories. */
 const SYSTEM_ENTRY = /^(\..*|lost\+found|System Volume Information|\$RECYCLE\.BIN)$/;
@@ -108,6 +111,18 @@ export function removeTree(disk: Disk, directory: string): void {
     else disk.remove(path);
   }
   disk.removeDirectory(directory);
+}
+
+/** Like `removeTree`, one file at a time, because freeing a table's pages takes milliseconds. The path may be a file, or missing. */
+export function* removeInSteps(disk: Disk, path: string): Steps<void> {
+  if (!disk.exists(path)) return;
+  if (isDirectory(disk, path)) {
+    for (const name of disk.list(path)) yield* removeInSteps(disk, `${path}/${name}`);
+    disk.removeDirectory(path);
+  } else {
+    disk.remove(path);
+    yield null;
+  }
 }
 
 /** The parent directory; `.` for a path without a slash. */

@@ -127,17 +127,46 @@ describe('a change stream', () => {
     expect((changes.take() as KeyEvent[]).map(summary)).toEqual([`update write ${A} 1`]);
   });
 
-  it('ends equal to a successor that has lost its origin', () => {
-    const { rig, standby, changes, expectEqual } = started(1);
+  function arrivesLate(meanwhile: (parts: ReturnType<typeof started>) => void) {
+    const parts = started(1);
+    const { rig, standby, changes, expectEqual } = parts;
     changes.crash();
     standby.promote();
-    standby.client().pipeline(`INCR ${A}`, `INCR ${A}`, 'DEL large');
+    standby.client().pipeline(`INCR ${A}`, `INCR ${A}`, 'DEL large', 'FLUSH', 'MERGE');
     standby.crash(standby.machines[0]);
+    meanwhile(parts);
     standby.startAll();
-    rig.run(2000);
+    rig.run(12_000);
     const switches: Switch[] = [];
-    changes.start({ onSwitch: (done) => switches.push(done) }).take();
-    expect(switches).toMatchObject([{ keys: 2, isFromOrigin: false }]);
+    const events = changes.start({ onSwitch: (done) => switches.push(done) }).take() as KeyEvent[];
     expectEqual();
+    return { switches, events, kept: originFiles(standby) };
+  }
+
+  it('has every write of a successor that has restarted before the stream came', () => {
+    const { switches, events } = arrivesLate(() => {});
+    expect(switches).toMatchObject([{ keys: 0, isFromOrigin: true }]);
+    expect(events.slice(0, 2).map(summary)).toEqual([`update write ${A} 1`, `update write ${A} 2`]);
+  });
+
+  it('ends equal to a successor that has deleted its origin after a day', () => {
+    const { switches, kept } = arrivesLate(({ standby }) => {
+      standby.aheadMs = 25 * 3_600_000;
+    });
+    expect([switches, kept]).toMatchObject([[{ isFromOrigin: false }], []]);
+  });
+
+  it.each(['damaged', 'missing'])('ends equal to a successor with a %s table in its origin', (how) => {
+    const { switches } = arrivesLate(({ standby }) => {
+      const [{ disk, process }] = standby.machines;
+      const [path] = originFiles(standby).sort((a, b) => disk.readRaw(b).length - disk.readRaw(a).length);
+      if (how === 'damaged') disk.flipByte(path, 100);
+      else disk.attach(process).remove(path);
+    });
+    expect(switches).toMatchObject([{ keys: 2, isFromOrigin: false }]);
   });
 });
+
+function originFiles({ machines: [{ disk }] }: StandbyRig): string[] {
+  return disk.files().filter((path) => path.includes('/origin-tables/'));
+}

@@ -272,7 +272,8 @@ describe('a promotion without the primary', () => {
         'users',
         ...['added', 'changed', ...Object.keys(LOST_WRITES)].map((key) => `written ${key}`),
       ].sort(),
-      [],
+      // It has never retired, so another replica might be ahead.
+      [{ first: 0, end: 16384 }],
     ]);
     for await (const { words } of readWrites(Readable.from(lines), null))
       expect(String(standby.client().ask(words))).not.toMatch(/^-/);
@@ -377,4 +378,20 @@ describe('a standby', () => {
     rig.run(500);
     expect(standby.machines[2].events).toEqual(['standby-of-ignored']);
   });
+
+  it.each([true, false])(
+    'that a promotion has left out gives up its copy, if it may join (%s)',
+    (mayJoin) => {
+      const rig = primary();
+      const standby = new StandbyRig(rig, 3);
+      standby.mayJoin = mayJoin;
+      const [, , last] = standby.startAll().catchUp().machines;
+      standby.crash(last);
+      standby.promote({ without: [addressOf(last.host)] });
+      standby.start(last);
+      rig.run(8000);
+      expect([last.events.includes('standby-joins'), last.node === null]).toEqual([mayJoin, mayJoin]);
+      expect(last.disk.files().some((path) => path.includes('/standby/'))).toBe(!mayJoin);
+    },
+  );
 });

@@ -9,7 +9,7 @@ import { ClusterSource } from '../../src/backup/follower/cluster_source.ts';
 import { HistorySource } from '../../src/backup/follower/history_source.ts';
 import type { Address } from '../../src/base/address.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
-import { removeTree, shardOfPath, storeFiles } from '../../src/directory/paths.ts';
+import { ORIGIN_DIRECTORY, removeTree, shardOfPath, storeFiles } from '../../src/directory/paths.ts';
 import type { Disk } from '../../src/io/disk.ts';
 import type { Steps } from '../../src/io/steps.ts';
 import { Node } from '../../src/server/node/node.ts';
@@ -40,6 +40,7 @@ export class StandbyRig {
   /** The host or the history that the standby follows. */
   source: string | SimObjectStore;
   setAside = '';
+  mayJoin = false;
   /** How far its wall clocks are ahead of the primary's, from their next start on. */
   aheadMs = 0;
   /** Set it before the start. It may be changed later. */
@@ -115,6 +116,7 @@ export class StandbyRig {
       front,
       address: this.#isServer ? null : `${host}:9000`,
       peers: this.#isServer ? [] : this.machines.map((one) => `${one.host}:9000`),
+      mayJoin: this.mayJoin,
       name: host,
       sourceName: typeof source === 'string' ? `${source}:9000` : 's3://history',
       openSource: (done) => clock.later(() => done({ ok: true, value: open() })),
@@ -204,6 +206,6 @@ function clearNode(disk: Disk): void {
   for (const file of [...storeFiles(disk, DIRECTORY).files, 'retired'])
     if (disk.exists(`${DIRECTORY}/${file}`)) disk.remove(`${DIRECTORY}/${file}`);
   for (const name of disk.list(DIRECTORY))
-    if (shardOfPath(name) !== null || name === 'log' || name === 'tables')
+    if (shardOfPath(name) !== null || ['log', 'tables', ORIGIN_DIRECTORY].includes(name))
       removeTree(disk, `${DIRECTORY}/${name}`);
 }

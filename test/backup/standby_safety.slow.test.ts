@@ -1,7 +1,9 @@
 /** Neither a standby nor a retired primary shows what its clients must no longer see. */
 import { assert, describe, expect, it } from 'vitest';
 import { SimClock } from '../../sim/env/clock.ts';
+import { readSystemKey } from '../../src/server/cluster/system_keys.ts';
 import { storedStandbys } from '../../src/server/features/backup/follower_status.ts';
+import { lineageOf } from '../../src/server/frontends/driver/lineage.ts';
 import { standbyOf } from '../../src/standby/views/open_front.ts';
 import { ShardClient, type ShardRig } from '../shards/rig.ts';
 import { toolMachine } from '../shards/tool_rig.ts';
@@ -46,7 +48,9 @@ describe('a change of password', () => {
     rig.run(3000);
     const replies = standby.client().pipeline('AUTH old', 'AUTH new', `GET ${A}`);
     expect(replies).toEqual([expect.stringMatching(/^-WRONGPASS/), 'OK', expect.stringMatching(LOCKED_OUT)]);
-    standby.promote({ ...LOST, login: ['default', 'new'] });
+    const lost = { ...LOST, login: ['default', 'new'] } as const;
+    expect(() => standby.promote(lost)).toThrow(/a replaced password may still work/);
+    standby.promote({ ...lost, takesOldUsers: true });
     expect(standby.client().pipeline('AUTH new', `GET ${A}`)).toEqual(['OK', '0']);
   });
 
@@ -61,7 +65,7 @@ describe('a change of password', () => {
     expect([...seen].filter((reply) => reply[0] !== '-')).toEqual([]);
     expect([...seen].at(-1)).toMatch(LOCKED_OUT);
     for (const { id } of rig.machines) rig.network.block('tool', `node${id}`);
-    expect(() => standby.promote({ ...LOST, login: ['default', 'old'] })).toThrow(
+    expect(() => standby.promote({ ...LOST, takesOldUsers: true, login: ['default', 'old'] })).toThrow(
       /the primary runs, and refuses/,
     );
     standby.login = ['default', 'new'];
@@ -146,16 +150,22 @@ describe('a retired primary', () => {
     expect(standby.client().ask(`SCAN ${cursor}`)).toMatch(/is not known here/);
   });
 
-  it('gives no base to its old users while the successor runs', () => {
+  it('gives its old users no base while the successor runs, and the log for only ten minutes', () => {
     const rig = primary();
     const standby = new StandbyRig(rig, 'server').startAll().catchUp();
     standby.promote();
     const keep = (): string => rig.client().raw.ask('BACKUP KEEP - 1\r\n');
     rig.run(30_000);
     expect(keep()).toMatch(/this cluster has retired/);
+    const { log } = rig.shardsOf(1).first;
+    const entry = `${readSystemKey(rig.shardsOf(1), 'history')} 1 ${log.lastIndex} ${log.lastIndex}`;
+    const hasLog = (): boolean => !rig.client().raw.ask(`BACKUP LOG ${entry}\r\n`).includes('gone');
+    expect(hasLog()).toBe(true);
+    rig.run(600_000);
+    expect(hasLog()).toBe(false);
     standby.crash(standby.machines[0]);
     rig.run(11_000);
-    expect(keep()).toContain('tables');
+    expect([keep(), hasLog()]).toEqual([expect.stringContaining('tables'), true]);
   });
 
   it('shows nothing through a node that has not heard of it', () => {
@@ -375,14 +385,15 @@ describe('a lost primary that returns', () => {
     standby.promote(LOST);
     rig.run(70_000);
     firewall.refuses = (from, to) => (dialler === 'the successor' ? to : from) === 'standby1';
-    for (const reply of writeAtStart(rig, ids)) expect(reply).toMatch(/retired in favour of standby1:9000/);
+    const refusal = dialler === 'the successor' ? /in favour of standby1:9000/ : /in favour of its standby/;
+    for (const reply of writeAtStart(rig, ids)) expect(reply).toMatch(refusal);
     rig.run(3000);
-    // The retirement is in its log by now.
+    // The news is in its log by now.
     standby.crash(standby.machines[0]);
     for (const id of ids) rig.crash(id);
     for (const reply of writeAtStart(rig, ids)) expect(reply).toMatch(/has retired/);
     rig.run(3000);
-    expect(rig.client().ask(`GET ${A}`)).toMatch(/retired in favour of standby1:9000/);
+    expect(rig.client().ask(`GET ${A}`)).toMatch(refusal);
   });
 
   it('stops when a partition ends', () => {
@@ -424,7 +435,8 @@ describe('a lost primary that returns', () => {
     expect(standby.client().fields('INFO replication').follower_1).toBeUndefined();
   });
 
-  it('is not a copy of the primary that has seen the standby follow the original', () => {
+  /** Returns how to start a copy of the primary's directory at another address. */
+  function copied() {
     const rig = primary(1, 1);
     const standby = new StandbyRig(rig, 'server').startAll().catchUp();
     rig.run(2500);
@@ -438,18 +450,41 @@ describe('a lost primary that returns', () => {
       file.close();
     }
     const clock = new SimClock(rig.scheduler, process, { offsetMs: 0, driftPpm: 0 });
-    rig.bootWith(1, {
+    const place = {
       disk: to,
       clock,
       network: rig.network.attach(process, 'copy'),
       listen: addressOf('copy'),
-    });
+    };
+    rig.bootWith(1, place);
     rig.run(100);
+    const shards = rig.shardsOf(1);
     rig.boot(1);
+    return { rig, standby, shards, ask: (line: string) => new ShardClient(rig, 'copy').ask(line) };
+  }
+
+  it('is not a copy of the primary that has seen the standby follow the original', () => {
+    const { rig, standby, ask } = copied();
     rig.run(25_000);
     standby.promote();
     rig.run(10_000);
-    expect(new ShardClient(rig, 'copy').ask(`INCR ${A}`)).toBe(1);
+    expect(ask(`INCR ${A}`)).toBe(1);
+  });
+
+  it("may be a fresh copy, which stops until BACKUP FORGET, and leads no client to the original's successor", () => {
+    const { rig, standby, shards, ask } = copied();
+    rig.run(2000);
+    expect([lineageOf(rig.shardsOf(1)).standbys, lineageOf(shards).standbys]).toEqual([
+      ['standby1:9000'],
+      undefined,
+    ]);
+    standby.promote();
+    rig.run(10_000);
+    expect(ask(`INCR ${A}`)).toMatch(/in favour of its standby$/);
+    expect(lineageOf(shards).standbys).toBeUndefined();
+    expect(ask('BACKUP FORGET standby1')).toBe('OK');
+    rig.run(1000);
+    expect(ask(`INCR ${A}`)).toBe(1);
   });
 
   it('waits only seconds for a standby that is down, and believes no stranger', () => {

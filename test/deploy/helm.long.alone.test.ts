@@ -239,6 +239,12 @@ describe.skipIf(!HAS_SITE)(`a release${NO_SITE}`, () => {
     expect(await site.manual('admin promote')).toContain('no write is lost');
     const report = await endLoad('standby-envelopedb-0');
 
+    // The old primary follows before its upgrade.
+    await eventually(async () =>
+      expect(await site.admin('cli INFO replication', 'standby-envelopedb-0')).toMatch(
+        /name=envelopedb-0.*silent=0/,
+      ),
+    );
     await site.manual('helm upgrade standby');
     await site.manual('standby.of=standby-envelopedb');
     await site.settle();

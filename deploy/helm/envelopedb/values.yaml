@@ -123,8 +123,9 @@ standby:
   of: ""
   # Needed only if several clusters were backed up to that address.
   history: ""
+  # The user whose password `secret` has.
   user: envelopedb-backup
-  # A secret with the login at the primary. Default: the release's own backup-password and authority.
+  # A secret with the login at the primary. Default: the nodes' own certificate and authority.
   secret: ""
   # The keys that this secret has, of password, ca.crt, tls.crt and tls.key.
   secretKeys: [password, ca.crt]

@@ -206,6 +206,7 @@ export class CutTaker {
     if (this.history !== null) return;
     this.history = history;
     this.#known = [...this.#known, ...members];
+    this.#standbys = standbys;
   }
 
   /** The connection that asks that node for cuts. */
@@ -343,7 +344,7 @@ export class CutTaker {
     const sinceMs = this.#failingSinceMs ?? clock.monotonicMs();
     try {
       const marks = yield* this.#mark();
-      const { successor = [], standbys = [] } = marks.leaders[0].marked.value;
+      const { successor = [], standbys = this.#standbys } = marks.leaders[0].marked.value;
       this.#failingSinceMs = null;
       this.#isRetired = successor.length > 0;
       if (!this.#isRetired) {
@@ -437,7 +438,15 @@ export class CutTaker {
       if (primaryIn(outcome.error.message).length > 0) member.history = OF_STANDBY;
       return;
     }
-    const { history, members, wallMs, led, successor, ancestors = [], standbys = [] } = outcome.value;
+    const {
+      history,
+      members,
+      wallMs,
+      led,
+      successor,
+      ancestors = [],
+      standbys = this.#standbys,
+    } = outcome.value;
     const isSeed = member === this.#seed;
     member.history = history;
     member.aheadMs = clock.wallMs() - wallMs;

@@ -41,6 +41,7 @@ export function* retryElsewhereOnDamage(link: RemoteTables, check: Steps<void>):
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error;
     link.failures++;
+    link.hasSentDamage = true;
     throw again(`${formatAddress(link.address)}: ${error.message}`);
   }
 }
@@ -78,7 +79,7 @@ export class HeldTables {
     const nodes = cuts.answering.map((address) => links.to(address)).sort((a, b) => a.failures - b.failures);
     const held = new Map<GroupId, HeldGroup>();
     const sorted = (): HeldGroup[] => [...held.values()].sort((a, b) => a.group - b.group);
-    for (const link of nodes) {
+    for (const link of nodes.filter(({ hasSentDamage }) => !hasSentDamage)) {
       for (const kept of yield* originAt(link, history)) held.getOrInsert(kept.group, { ...kept, link });
       if (!coversAllSlots(sorted())) continue;
       this.#holders = [...new Set(held.values().map((one) => one.link))];

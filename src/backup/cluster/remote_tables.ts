@@ -44,6 +44,8 @@ export class RemoteTables {
   readonly address: Address;
   /** The number of requests that have failed. */
   failures = 0;
+  /** Nothing repairs a node's origin, so that one is not fetched from it again. */
+  hasSentDamage = false;
   readonly #options: RemoteOptions;
   readonly #link: Link;
 

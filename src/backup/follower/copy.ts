@@ -9,7 +9,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { size } from '../../base/sizes.ts';
-import { DIRECTORIES, isDirectory } from '../../directory/paths.ts';
+import { DIRECTORIES, removeInSteps } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { Index } from '../../log/entry.ts';
@@ -31,18 +31,6 @@ export interface CopyOptions extends Omit<ReplayOptions, 'groups'> {
 
 export function copyDirectory(directory: string, number: number): string {
   return `${directory}/copy-${number}`;
-}
-
-/** Like `removeTree`, one file at a time, because freeing a table's pages takes milliseconds. */
-export function* removeInSteps(disk: Disk, path: string): Steps<void> {
-  if (!disk.exists(path)) return;
-  if (isDirectory(disk, path)) {
-    for (const name of disk.list(path)) yield* removeInSteps(disk, `${path}/${name}`);
-    disk.removeDirectory(path);
-  } else {
-    disk.remove(path);
-    yield null;
-  }
 }
 
 /** Fills the replay's directory anew, with links to the tables of another, and opens it. */

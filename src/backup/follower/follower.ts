@@ -12,6 +12,7 @@
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
+import { removeInSteps } from '../../directory/paths.ts';
 import type { Timer } from '../../io/clock.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
@@ -20,7 +21,7 @@ import type { EntryRun } from '../../wire/backup/history_transfer.ts';
 import type { Replay, ReplayOptions } from '../restore/replay.ts';
 import { Waits } from '../waits.ts';
 import { readCheckpoint } from './checkpoint.ts';
-import { Copy, type CopyOptions, copyDirectory, removeInSteps } from './copy.ts';
+import { Copy, type CopyOptions, copyDirectory } from './copy.ts';
 import { Fetcher, isPassing, RETRY_MS } from './fetcher.ts';
 import { diverged, mayContinue, type Reached, UNKNOWN_TERM } from './moment_log.ts';
 import type { Base, Gap, Source } from './source.ts';

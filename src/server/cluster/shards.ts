@@ -69,6 +69,11 @@ export class Shards implements ShardContext {
   onRetirement: () => void = () => {};
   /** The addresses of the standbys' nodes that may take this cluster's place. Clients try them when no member answers. */
   standbys: readonly string[] = [];
+  /**
+   * No standby has dialled this cluster since the node's start, so it may run on a copy of the primary's directories. Its clients
+   * must not be led to the original's successor.
+   */
+  mayBeCopy = false;
   onStandbys: () => void = () => {};
   readonly fence: Fence;
   readonly #parts: ShardsOptions;

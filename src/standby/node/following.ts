@@ -28,6 +28,8 @@ import {
   type Carried,
   type Lack,
   PROBE_KEY,
+  PROMOTION_KEY,
+  type Promotion,
   type StandbyState,
 } from '../../wire/backup/promotion.ts';
 import { INVITATION_KEY, parseInvitation } from '../../wire/backup/succession.ts';
@@ -64,6 +66,8 @@ export class Following {
     probe: null,
     retirement: null,
   };
+  /** The nodes that were promoted to the cluster of that moment, if any. */
+  founders: readonly string[] = [];
   /** Why the loop does not advance, if the follower does not know that. */
   problem: string | null = null;
   #options: FollowingOptions;
@@ -277,6 +281,7 @@ export class Following {
     };
     if (source.contact === undefined)
       this.#options.announcer?.use(parseInvitation(read(INVITATION_KEY), history));
+    const promotion: Promotion | null = JSON.parse(read(PROMOTION_KEY) ?? 'null');
     const isRetired = [...replay.groups.values()].every(({ machine }) => machine.state.retirement);
     const shown = {
       moment: { history, timeMs, mark, positions },
@@ -288,6 +293,7 @@ export class Following {
     yield* front.show({ directory: indexes, groups: replay.groups }, moment);
     if (!this.#isShowing) logger.log('info', 'standby-serving', { source: source.address, history });
     this.shown = shown;
+    this.founders = promotion?.plan.members ?? [];
     this.#isShowing = true;
     this.#shownAtMs = clock.monotonicMs();
     // Until the primary has answered, a wrong clock can make an old moment look new.

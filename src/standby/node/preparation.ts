@@ -7,7 +7,7 @@
  */
 
 import { linkTables, readCheckpoint } from '../../backup/follower/checkpoint.ts';
-import { copyDirectory, removeInSteps } from '../../backup/follower/copy.ts';
+import { copyDirectory } from '../../backup/follower/copy.ts';
 import { firstIndexAfter } from '../../backup/restore/first_index.ts';
 import { Replay, type ReplayOptions } from '../../backup/restore/replay.ts';
 import { type NewNodeOptions, newNodeOf } from '../../backup/restore/restore_node.ts';
@@ -16,7 +16,7 @@ import { assert } from '../../base/assert.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import { concatBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
-import { DIRECTORIES, shardDirectory, shardsWithDirectory } from '../../directory/paths.ts';
+import { DIRECTORIES, removeInSteps, shardDirectory, shardsWithDirectory } from '../../directory/paths.ts';
 import type { Random } from '../../io/random.ts';
 import type { Steps } from '../../io/steps.ts';
 import { storeKey } from '../../kv/records/key_space.ts';

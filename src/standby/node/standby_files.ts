@@ -13,7 +13,6 @@
  * - `set-aside-N`: the data that the node had before it became a standby. Only the operator deletes it.
  */
 
-import { removeInSteps } from '../../backup/follower/copy.ts';
 import { DiskError, EnvelopeError } from '../../base/errors.ts';
 import type { Retirement } from '../../base/retirement.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
@@ -25,6 +24,7 @@ import {
   PROMOTED_FILE,
   parentOf,
   RETIRED_FILE,
+  removeInSteps,
   STAGE_FILE,
   STANDBY_DIRECTORY,
   shardDirectory,
@@ -34,6 +34,7 @@ import {
 import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import { DiscoveryFiles } from '../../server/discovery/discovery_files.ts';
+import { keepOrigin } from '../../server/features/backup/origin_tables.ts';
 import { type NodeOptions, secretsOf } from '../../server/options/node_options.ts';
 import { withFile } from '../../tools/inspect/read_around.ts';
 import type { Plan } from '../../wire/backup/promotion.ts';
@@ -171,10 +172,20 @@ export class StandbyFiles {
     return `${base}${number}`;
   }
 
-  /** Makes the cleared directory that of the promoted node. It can be repeated until the stage is gone. */
-  *install(settings: StandbySettings): Steps<void> {
+  /** Makes the cleared directory that of the promoted node. It can be repeated until `end`. */
+  *install(plan: Plan): Steps<void> {
     yield* linkStore(this.#disk, this.next, this.directory);
     this.#linkIndexes();
+    try {
+      yield* keepOrigin(this.#disk, this.next, this.directory, plan);
+    } catch (error) {
+      // The cluster can start without it.
+      if (!(error instanceof DiskError)) throw error;
+    }
+  }
+
+  /** The directory is no standby's from now on. */
+  *end(settings: StandbySettings): Steps<void> {
     yield* this.writePromoted(settings);
     this.#disk.remove(`${this.#own}/${STAGE_FILE}`);
     yield* this.syncStage();

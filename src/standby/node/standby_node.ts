@@ -10,7 +10,6 @@
  */
 
 import { CHECKPOINT_FILE } from '../../backup/follower/checkpoint.ts';
-import { removeInSteps } from '../../backup/follower/copy.ts';
 import type { Source } from '../../backup/follower/source.ts';
 import type { ReplayOptions } from '../../backup/restore/replay.ts';
 import { Waits } from '../../backup/waits.ts';
@@ -19,6 +18,8 @@ import { DiskError, EnvelopeError, type Outcome, toError } from '../../base/erro
 import { plainName } from '../../base/follower_report.ts';
 import { sometimes } from '../../base/rare.ts';
 import type { Retirement } from '../../base/retirement.ts';
+import type { StandbyMember } from '../../base/standby_nodes.ts';
+import { removeInSteps } from '../../directory/paths.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Address } from '../../io/network.ts';
 import { resultOf, runSteps, type Steps } from '../../io/steps.ts';
@@ -62,6 +63,8 @@ export interface StandbyNodeOptions {
   readonly address: string | null;
   /** All nodes of the standby. */
   readonly peers: readonly string[];
+  /** With `--discover`: a node that a promotion has left out ends as an empty one, which joins the new cluster. */
+  readonly mayJoin?: boolean;
   /** Under this name a standby of a history reports to its primary. Without one it does not. */
   readonly name?: string;
   /** As the operator has written it. */
@@ -110,11 +113,14 @@ function* live(options: StandbyNodeOptions, files: StandbyFiles): Steps<'promote
     stage = { name: 'following' };
     yield* files.writeStage(stage);
   }
-  if (stage.name !== 'committed' && (yield* new StandbyNode(options, files, stage).run()) === 'stopped')
-    return 'stopped';
+  const end = stage.name === 'committed' ? stage.plan : yield* new StandbyNode(options, files, stage).run();
+  if (end === 'stopped') return 'stopped';
   clear();
-  yield* files.install({ source, setAside });
-  options.front.logger.log('info', 'promoted', { source });
+  if (end !== 'left out') yield* files.install(end);
+  yield* files.end({ source, setAside });
+  const { logger } = options.front;
+  if (end === 'left out') logger.log('warn', 'standby-joins', { source });
+  else logger.log('info', 'promoted', { source });
   return 'promoted';
 }
 
@@ -195,7 +201,8 @@ class StandbyNode {
     this.#nodes = new NodeWatch(options.front, options.address, options.peers);
   }
 
-  *run(): Steps<'committed' | 'stopped'> {
+  /** Returns the plan once the node is bound to it. */
+  *run(): Steps<Plan | 'left out' | 'stopped'> {
     const { front: given, compressions, onFront } = this.#options;
     const { disk, clock, logger } = given;
     const source = yield* this.#openSource();
@@ -240,7 +247,8 @@ class StandbyNode {
       this.#waits.wake();
     };
     onFront(front);
-    while (!front.isStopped && this.#stage.name !== 'committed') yield* this.#step(following, front);
+    while (!front.isStopped && this.#stage.name !== 'committed' && !this.#isLeftOut(following))
+      yield* this.#step(following, front);
     const { isStopped } = front;
     if (!isStopped) yield (done) => front.stop(done);
     // A node that is shutting down still answers its clients.
@@ -248,7 +256,17 @@ class StandbyNode {
     this.#preparation?.close();
     yield* following.close();
     announcer?.use(null);
-    return isStopped ? 'stopped' : 'committed';
+    if (isStopped) return 'stopped';
+    return this.#stage.name === 'committed' ? this.#stage.plan : 'left out';
+  }
+
+  /** Its peers were promoted without it, and it has followed their cluster since. So its copy has nothing that they lack. */
+  #isLeftOut({ founders }: Following): boolean {
+    const isFounder = ({ address, state }: StandbyMember): boolean =>
+      state === 'member' && founders.includes(address);
+    return (
+      this.#options.mayJoin === true && this.#stage.name === 'following' && this.#nodes.others.some(isFounder)
+    );
   }
 
   /** A standby that has a copy must serve it, also if a key file or a history's folder is gone. */

@@ -139,6 +139,12 @@ function* makePlan(nodes: readonly Surveyed<StandbyState>[], options: PromoteOpt
   const heir = { successor: successorOf(nodes, options), ids: nodes.map(({ state }) => state.id) };
   // This refuses a node without a base, or of another cluster, before anything has changed.
   unionOf(nodes);
+  const lockedOut = nodes.find(({ state }) => state.isLockedOut);
+  if (lockedOut !== undefined && options.isPrimaryLost && !options.takesOldUsers)
+    throw refused(
+      `the primary has refused the login of ${lockedOut.link.name}, so a deleted user or a replaced password may still work there. ` +
+        'To promote it anyway, say --with-old-users, and then check ACL LIST',
+    );
   const { source } = nodes[0].state;
   // A service in front of the primary has no nodes once they have retired, and are not ready.
   const known = [

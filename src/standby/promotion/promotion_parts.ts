@@ -21,6 +21,8 @@ export interface PromoteOptions extends LinkSeams {
   /** Where the primary's clients reach the new cluster. Default: at its members' addresses. */
   readonly announced?: readonly Address[];
   readonly isPrimaryLost: boolean;
+  /** The operator accepts that a standby that is locked out may lack a change of the users. */
+  readonly takesOldUsers?: boolean;
   /** How long each step may take. */
   readonly waitMs: number;
   readonly onProgress: (text: string) => void;

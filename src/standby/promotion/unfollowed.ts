@@ -68,7 +68,7 @@ interface Slots {
 
 type Held = ReplayedGroup & Slots & { readonly keys: LiveKeys };
 
-/** Returns the slots of which the node has no replica, so that nothing is known of them. */
+/** Returns the slots of which another node may have more: this one has no replica, or one that had not retired yet. */
 export function* listUnfollowed(options: UnfollowedOptions): Steps<Slots[]> {
   const { link, directory, scratch } = options;
   const state = yield* link.ask({ type: 'state' }, WAIT_MS);
@@ -97,9 +97,10 @@ export function* listUnfollowed(options: UnfollowedOptions): Steps<Slots[]> {
     const held = heldIn(replay);
     yield* listWritten(held, promotion, options);
     yield* listDeleted(held, promotion, options);
-    const ends = [0, ...held.map(({ end }) => end)];
+    const whole = held.filter(({ machine }) => machine.state.retirement !== undefined);
+    const ends = [0, ...whole.map(({ end }) => end)];
     return ends
-      .map((end, at) => ({ first: end, end: held[at]?.first ?? SLOTS }))
+      .map((end, at) => ({ first: end, end: whole[at]?.first ?? SLOTS }))
       .filter(({ first, end }) => first < end);
   } finally {
     replay.close();

@@ -41,7 +41,7 @@ export interface Marked {
   readonly successor?: readonly string[];
   /** The nearest comes first. */
   readonly ancestors?: readonly MarkedAncestor[];
-  /** See `Shards.standbys`. */
+  /** See `Shards.standbys`. Absent if the node does not say, and the follower then keeps those that it knows. */
   readonly standbys?: readonly string[];
 }
 

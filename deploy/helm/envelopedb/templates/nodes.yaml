@@ -2,7 +2,6 @@
 
 {{- $followsHistory := include "envelopedb.followsHistory" . }}
 {{- $usesStore := or .Values.restore.from $followsHistory }}
-{{- $login := ternary "login" "backup-login" (ne .Values.standby.secret "") }}
 
 {{- /* A node that has been promoted ignores these. */}}
 {{- define "envelopedb.standbyFlags" -}}
@@ -23,9 +22,9 @@
 {{- end }}
 {{- include "envelopedb.loginFlags" (list "standby" .) }}
 {{- else }}
-{{- include "envelopedb.flags" (dict "standby-user" .user) }}
-- --standby-password-file=/etc/envelopedb/backup-login/backup-password
 - --standby-tls-ca=/etc/envelopedb/tls/ca.crt
+- --standby-tls-cert=/etc/envelopedb/tls/tls.crt
+- --standby-tls-key=/etc/envelopedb/tls/tls.key
 {{- end }}
 {{- end }}
 {{- end }}
@@ -241,8 +240,8 @@ spec:
             {{- include "envelopedb.nodeMounts" . | nindent 12 }}
             {{- if $followsHistory }}
             {{- include "envelopedb.storeMounts" . | indent 12 }}
-            {{- else if .Values.standby.of }}
-            {{- include "envelopedb.mounts" (list $login) | indent 12 }}
+            {{- else if and .Values.standby.of .Values.standby.secret }}
+            {{- include "envelopedb.mounts" (list "login") | indent 12 }}
             {{- end }}
       volumes:
         - name: tmp
@@ -254,8 +253,6 @@ spec:
         - name: login
           secret:
             secretName: {{ toJson .Values.standby.secret }}
-        {{- else if .Values.standby.of }}
-        {{- include "envelopedb.backupLoginVolume" . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1

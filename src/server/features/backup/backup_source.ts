@@ -11,7 +11,7 @@ import type { Timer } from '../../../io/clock.ts';
 import type { ReadFile } from '../../../io/disk.ts';
 import { SYSTEM_BUCKET } from '../../../kv/requests/request.ts';
 import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
-import type { HeldTables } from '../../../lsm/store.ts';
+import type { TableEntry } from '../../../lsm/manifest.ts';
 import { tablePath } from '../../../lsm/store_files.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
 import { integerIn } from '../../../protocol/arguments.ts';
@@ -28,7 +28,7 @@ import { directoryOf } from '../../cluster/groups/node_opening.ts';
 import type { ShardContext } from '../../cluster/shards/shard_context.ts';
 import { type NodeOptions, secretsOf } from '../../options/node_options.ts';
 import { endOf } from './history_source.ts';
-import type { OriginTables } from './origin_tables.ts';
+import type { OriginGroup, OriginTables } from './origin_tables.ts';
 import { transferReply } from './transfer_reply.ts';
 
 /** The most backups open at once. Each one keeps tables on disk that compaction has already replaced. */
@@ -48,9 +48,13 @@ type Done = (reply: Reply) => void;
 
 /** The backup of one group. */
 interface Backup {
-  readonly group: HostedGroup;
-  /** Null until the flush completes. */
-  held: HeldTables | null;
+  /** Has the tables. */
+  readonly directory: string;
+  readonly tables: readonly TableEntry[];
+  /** Why the tables must not be read now, or null. */
+  readonly refusal: () => Reply | null;
+  readonly onUnreadable?: () => void;
+  readonly release: () => void;
 }
 
 /** What one connection holds. */
@@ -104,13 +108,18 @@ export class BackupSource {
   keepOrigin(client: ClientState, origin: OriginTables): Reply {
     this.close(client);
     const keep = ({ backups }: Reader): Reply => {
-      const groups = origin.hold();
-      for (const { group, held } of groups) backups.set(shardOfGroup(group.group), { group, held });
-      const sound = groups.filter(({ group }) => refusalToServe(group) === null);
-      return transferReply(
-        this.#options,
-        sound.map(({ group, held, end }) => this.#offer(group, held, end)),
-      );
+      const offered = origin.usableGroups().map((group) => {
+        const backup: Backup = {
+          directory: directoryOf(origin.directory, group.group),
+          tables: group.tables,
+          refusal: () => null,
+          onUnreadable: () => origin.drop(),
+          release: origin.hold(),
+        };
+        backups.set(shardOfGroup(group.group), backup);
+        return this.#offer(backup, group);
+      });
+      return transferReply(this.#options, offered);
     };
     return this.#admit(client, WITH_ORIGIN_MAX) ?? this.#guarded(client, keep);
   }
@@ -128,12 +137,11 @@ export class BackupSource {
     return this.#guarded(client, ({ backups }) => {
       const backup = backups.get(shard);
       if (backup === undefined) return NOT_OPEN;
-      const { group, held } = backup;
-      const refusal = refusalToServe(group);
+      const refusal = backup.refusal();
       if (refusal !== null) return refusal;
-      if (held?.tables.some(({ number }) => number === table) !== true)
+      if (!backup.tables.some(({ number }) => number === table))
         return errorReply('the backup has no such table');
-      return this.#withTable(group, table, (file) => {
+      return this.#withTable(backup, table, (file) => {
         if (offset < 0 || length < 1 || length > PIECE_BYTES_MAX || offset + length > file.size)
           return errorReply(`a piece lies within its table and has 1 to ${PIECE_BYTES_MAX} bytes`);
         const secrets = secretsOf(this.#options);
@@ -150,7 +158,7 @@ export class BackupSource {
     if (reader === undefined) return;
     this.#readers.delete(client);
     reader.idle?.cancel();
-    for (const { held } of reader.backups.values()) held?.release();
+    for (const { release } of reader.backups.values()) release();
   }
 
   stop(): void {
@@ -170,10 +178,12 @@ export class BackupSource {
   #pin(client: ClientState, group: HostedGroup, done: (outcome: KeptGroup | Reply) => void): void {
     const shard = shardOfGroup(group.group);
     const replace = ({ backups }: Reader): KeptGroup => {
-      const backup: Backup = { group, held: null };
-      backups.get(shard)?.held?.release();
+      const { flushedIndex: index, tables, release } = group.store.holdTables();
+      const directory = directoryOf(this.#options.directory, group.group);
+      const backup: Backup = { directory, tables, refusal: () => refusalToServe(group), release };
+      backups.get(shard)?.release();
       backups.set(shard, backup);
-      return this.#hold(backup);
+      return this.#offer(backup, { group: group.group, end: endOf(group), index });
     };
     const hold = (error: Error | null): void => {
       if (error !== null) done(failureReply('unavailable', error.message));
@@ -187,22 +197,15 @@ export class BackupSource {
     });
   }
 
-  #hold(backup: Backup): KeptGroup {
-    const { group } = backup;
-    backup.held = group.store.holdTables();
-    return this.#offer(group, backup.held, endOf(group));
-  }
-
-  #offer(group: HostedGroup, held: HeldTables, end: number): KeptGroup {
-    const { flushedIndex: index } = held;
-    const tables = held.tables.map(
+  #offer(backup: Backup, { group, end, index }: Omit<OriginGroup, 'tables'>): KeptGroup {
+    const tables = backup.tables.map(
       (table): OfferedTable => ({
         ...table,
-        bytes: this.#withTable(group, table.number, ({ size }) => size),
+        bytes: this.#withTable(backup, table.number, ({ size }) => size),
       }),
     );
     const { mark } = this.#shards.first.store;
-    return { group: group.group, end, index, tables, ...(mark > 0 && { mark }) };
+    return { group, end, index, tables, ...(mark > 0 && { mark }) };
   }
 
   #opened(kept: readonly KeptGroup[]): Reply {
@@ -226,13 +229,16 @@ export class BackupSource {
     }
   }
 
-  #withTable<Value>({ group }: HostedGroup, table: number, use: (file: ReadFile) => Value): Value {
-    const { disk, directory } = this.#options;
-    const file = disk.open(tablePath(`${directoryOf(directory, group)}/tables`, table));
+  #withTable<Value>(backup: Backup, table: number, use: (file: ReadFile) => Value): Value {
+    let file: ReadFile | undefined;
     try {
+      file = this.#options.disk.open(tablePath(`${backup.directory}/tables`, table));
       return use(file);
+    } catch (error) {
+      backup.onUnreadable?.();
+      throw error;
     } finally {
-      file.close();
+      file?.close();
     }
   }
 }

@@ -47,6 +47,8 @@ export interface KnownStandby {
   readonly digest: string;
   /** Where clients reach it. Null unless its user may retire the cluster. */
   readonly address: string | null;
+  /** Set once it has proved its promotion. */
+  readonly id?: string | undefined;
 }
 
 /** It exists once a follower that keeps its position has reported, and is null after the last one is forgotten. */
@@ -148,6 +150,11 @@ export class FollowerStatus {
     return transferReply(this.#parts.shards.options, { isStored });
   }
 
+  /** Stores the proof, so that the cluster stays fenced over a restart. The caller repeats this. */
+  notePromoted(standby: KnownStandby): void {
+    this.#remember({ use: 'standby', ...standby }, 'resumable');
+  }
+
   silentMsOf(follower: Named): number {
     const atMs = this.#reports.get(idOf(follower))?.atMs ?? Number.NEGATIVE_INFINITY;
     return this.#parts.shards.options.clock.monotonicMs() - atMs;
@@ -236,8 +243,8 @@ export function storedFollowers(shards: Pick<Shards, 'first'>): Stored | null | 
 export function storedStandbys(shards: Pick<Shards, 'first'>): KnownStandby[] | undefined {
   const stored = storedFollowers(shards);
   if (stored === undefined) return undefined;
-  return (stored?.permanent ?? []).flatMap(({ name, digest, address = null }) =>
-    digest === undefined ? [] : { name, digest, address },
+  return (stored?.permanent ?? []).flatMap(({ name, digest, address = null, id }) =>
+    digest === undefined ? [] : { name, digest, address, id },
   );
 }
 

@@ -40,7 +40,7 @@ import { storedFollowers } from './follower_status.ts';
 import { transferReply } from './transfer_reply.ts';
 
 /** For how long after its last word the log is kept for a continuous backup, and for a single one. */
-const KEEP_LOG_MS = { continuous: 24 * 60 * 60_000, single: 10 * 60_000 };
+export const KEEP_LOG_MS = { continuous: 24 * 60 * 60_000, single: 10 * 60_000 };
 const START_CHECK_MS = 200;
 const PIECE_BYTES = size('history-log-piece-bytes', 1024 * 1024, 200);
 const PIECE_ENTRIES = 8192;
@@ -55,6 +55,8 @@ interface MarkedReplica extends MarkedEntry {
 export class HistorySource {
   /** When a follower or a backup has last asked for a cut or the log, on the monotonic clock. */
   askedAtMs = Number.NEGATIVE_INFINITY;
+  /** Whether the cluster has long retired, so that its users may have been deleted at the successor. */
+  withholdsLog: () => boolean = () => false;
   readonly #shards: Shards;
   /** What each connection's last MARK has answered. */
   readonly #marks = new Map<ClientState, readonly MarkedEntry[]>();
@@ -73,12 +75,7 @@ export class HistorySource {
   }
 
   onReport(): void {
-    this.#keepLog(KEEP_LOG_MS.continuous);
-  }
-
-  /** The followers of the predecessor need the log from its start. */
-  onOrigin(forMs: number): void {
-    this.#keepLog(forMs);
+    this.keepLog(KEEP_LOG_MS.continuous);
   }
 
   /** @param args For how many milliseconds to put off the commits of later entries, unless CONFIRM comes first. */
@@ -99,7 +96,7 @@ export class HistorySource {
     const ancestors = ancestorsOf(this.#promotion).map(
       ({ ids: _ids, addresses: _addresses, ...shown }) => shown,
     );
-    const { standbys } = this.#shards;
+    const { standbys, mayBeCopy } = this.#shards;
     return transferReply(options, {
       node: options.id,
       history,
@@ -112,13 +109,13 @@ export class HistorySource {
       takesCuts: true,
       ...(retirement?.isServing === true && { successor: retirement.successor }),
       ...(ancestors.length > 0 && { ancestors }),
-      ...(standbys.length > 0 && { standbys }),
+      ...(!mayBeCopy && { standbys }),
     });
   }
 
   /** The last entry of each group that this node leads. */
   markLed(delayMs: number): MarkedEntry[] {
-    this.#keepLog(KEEP_LOG_MS.single);
+    this.keepLog(KEEP_LOG_MS.single);
     const marks = this.#usableGroups()
       .filter(({ replica }) => replica.isLeader)
       .map(markOf);
@@ -165,6 +162,7 @@ export class HistorySource {
     const [group, from, to] = numbers.map((word) => integerIn(word, 0, Number.MAX_SAFE_INTEGER));
     if (group === null || from === null || to === null) return errorReply('groups and indices are numbers');
     this.askedAtMs = this.#shards.options.clock.monotonicMs();
+    if (this.withholdsLog()) return transferReply(this.#shards.options, without(group, 'gone'));
     const hosted = this.groupOf(group);
     try {
       return transferReply(
@@ -227,12 +225,12 @@ export class HistorySource {
   #keepLogIfAwaited(lastIndex: Index): void {
     const shards = this.#shards;
     const { replica } = shards.first;
-    if (hasContinuousBackup(shards) || storedFollowers(shards)) this.#keepLog(KEEP_LOG_MS.continuous);
+    if (hasContinuousBackup(shards) || storedFollowers(shards)) this.keepLog(KEEP_LOG_MS.continuous);
     else if (!replica.isStopped && replica.appliedIndex < lastIndex)
       this.#startTimer = shards.options.clock.after(START_CHECK_MS, () => this.#keepLogIfAwaited(lastIndex));
   }
 
-  #keepLog(forMs: number): void {
+  keepLog(forMs: number): void {
     const { options, first, map } = this.#shards;
     const untilMs = options.clock.monotonicMs() + forMs;
     if (untilMs < this.#keptUntilMs) return;

@@ -12,7 +12,7 @@ import { FollowerStatus } from './follower_status.ts';
 import { HistorySource } from './history_source.ts';
 import { lagFields, lagMetrics } from './lag_figures.ts';
 import { NearCut } from './near_cut.ts';
-import { ORIGIN_KEPT_MS, OriginTables } from './origin_tables.ts';
+import { OriginTables } from './origin_tables.ts';
 import { forReadersOfAll } from './transfer_reply.ts';
 
 const UNGUARDED = feature({
@@ -21,7 +21,7 @@ const UNGUARDED = feature({
     const history = new HistorySource(shards);
     return {
       backups: new BackupSource(options, shards),
-      origin: new OriginTables(shards, options.clock, () => disk.reserve.level === 'short'),
+      origin: new OriginTables(shards, history, () => disk.reserve.level === 'short'),
       history,
       cuts: new NearCut(options, bus, history),
       status: new BackupStatus(shards),
@@ -106,10 +106,7 @@ const UNGUARDED = feature({
     return { backups: backups.size, backupState: state, backupAgeMs: ageMs, ...lags };
   },
   on: {
-    group: ({ history, origin }, hosted) => {
-      if (origin.onGroup(hosted)) history.onOrigin(ORIGIN_KEPT_MS);
-      history.onGroup(hosted);
-    },
+    group: ({ history }, hosted) => history.onGroup(hosted),
     clientGone: ({ backups, history }, client) => {
       backups.close(client);
       history.onClientGone(client);

@@ -1,82 +1,131 @@
 /**
  * A promoted cluster's **origin**: the tables with which its groups began. With them and the log, a follower of the predecessor
- * misses no write of the successor. A node holds them from its first start, and only while they are of use.
+ * misses no write of the successor. The promotion leaves links to them in a directory, which the node deletes once it is of no use.
  */
 
-import type { Clock, Timer } from '../../../io/clock.ts';
-import type { HeldTables } from '../../../lsm/store.ts';
-import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
+import { EnvelopeError } from '../../../base/errors.ts';
+import { SLOTS } from '../../../codec/slots.ts';
+import { readCheckedFile, replaceCheckedFile } from '../../../directory/checked_file.ts';
+import { ORIGIN_DIRECTORY, removeInSteps, shardDirectory } from '../../../directory/paths.ts';
+import type { Timer } from '../../../io/clock.ts';
+import type { Disk } from '../../../io/disk.ts';
+import { runSteps, type Steps } from '../../../io/steps.ts';
+import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
+import type { TableEntry } from '../../../lsm/manifest.ts';
+import { readState, tablePath } from '../../../lsm/store_files.ts';
+import { type Plan, planText } from '../../../wire/backup/promotion.ts';
+import type { KeptGroup } from '../../../wire/backup/table_transfer.ts';
 import type { ShardContext } from '../../cluster/shards/shard_context.ts';
 import { readPromotion } from '../../cluster/system_keys.ts';
-import { endOf } from './history_source.ts';
+import { type HistorySource, KEEP_LOG_MS } from './history_source.ts';
 
-/** They keep deleted data on the disk. */
-export const ORIGIN_KEPT_MS = 60 * 60_000;
+const LIST_FILE = 'ORIGIN';
+const VERSION = 1;
 const CHECK_MS = 5000;
 
-export interface OriginGroup {
-  readonly group: HostedGroup;
-  /** The group's slots ended here. */
-  readonly end: number;
-  readonly held: HeldTables;
+export interface OriginGroup extends Pick<KeptGroup, 'group' | 'end' | 'index'> {
+  readonly tables: readonly TableEntry[];
+}
+
+interface List {
+  /** As `planText`. The node's other files may have been replaced since. */
+  readonly plan: string;
+  readonly groups: readonly OriginGroup[];
+}
+
+/** Gives the node in `directory` its origin. @param from Has the files of that node, which has never run. @throws DiskError */
+export function* keepOrigin(disk: Disk, from: string, directory: string, plan: Plan): Steps<void> {
+  const to = `${directory}/${ORIGIN_DIRECTORY}`;
+  const shards = plan.positions.map(({ group }) => shardOfGroup(group));
+  const groups: OriginGroup[] = [];
+  for (const [at, { group }] of plan.positions.entries()) {
+    const [source, target] = [from, to].map((path) => `${shardDirectory(path, shards[at])}/tables`);
+    if (!disk.exists(source)) continue;
+    const { flushedIndex: index, tables } = readState(disk, source);
+    disk.makeDirectory(target);
+    for (const { number } of tables) disk.link(tablePath(source, number), tablePath(target, number));
+    yield (done) => disk.syncDirectory(target, done);
+    groups.push({ group, end: shards[at + 1] ?? SLOTS, index, tables });
+  }
+  yield* replaceCheckedFile(disk, `${to}/${LIST_FILE}`, VERSION, {
+    plan: planText(plan),
+    groups,
+  } satisfies List);
 }
 
 export class OriginTables {
+  readonly directory: string;
+  /** Empty if there is no origin. */
+  #groups: readonly OriginGroup[] = [];
   readonly #shards: ShardContext;
+  readonly #history: HistorySource;
   readonly #isDiskShort: () => boolean;
-  readonly #groups = new Map<HostedGroup, OriginGroup & { holders: number }>();
-  readonly #untilMs: number;
+  /** On the wall clock. */
+  #untilMs = 0;
+  #holders = 0;
   #timer: Timer | null = null;
+  #whyStop: Error | null = null;
 
-  constructor(shards: ShardContext, clock: Clock, isDiskShort: () => boolean) {
+  constructor(shards: ShardContext, history: HistorySource, isDiskShort: () => boolean) {
+    this.directory = `${shards.options.directory}/${ORIGIN_DIRECTORY}`;
     this.#shards = shards;
+    this.#history = history;
     this.#isDiskShort = isDiskShort;
-    this.#untilMs = clock.monotonicMs() + ORIGIN_KEPT_MS;
+    if (!shards.options.disk.exists(this.directory)) return;
+    this.#load();
+    this.#checkLater();
   }
 
-  /** Returns whether the replica is as the promotion has made it. */
-  onGroup(group: HostedGroup): boolean {
-    const { log, store, hardState } = group;
-    const { term, vote } = hardState.initial;
-    const isNew = term === 1 && vote === null && log.lastIndex < log.firstIndex && store.flushedIndex > 0;
-    if (!isNew || readPromotion(this.#shards) === null) return false;
-    this.#groups.set(group, { group, end: endOf(group), held: store.holdTables(), holders: 1 });
-    this.#timer ??= this.#shards.options.clock.after(CHECK_MS, () => this.#check());
-    return true;
+  usableGroups(): readonly OriginGroup[] {
+    const lacksLog = ({ group, index }: OriginGroup): boolean =>
+      (this.#history.groupOf(group)?.log.firstIndex ?? 0) > index + 1;
+    const isOver = this.#shards.options.clock.wallMs() >= this.#untilMs;
+    if (isOver || this.#isDiskShort() || this.#groups.some(lacksLog)) this.drop();
+    return this.#groups;
   }
 
-  /** The caller releases each. */
-  hold(): OriginGroup[] {
-    this.#dropUseless();
-    return Array.from(this.#groups.values(), (origin) => {
-      origin.holders++;
-      return { ...origin, held: { ...origin.held, release: () => release(origin) } };
-    });
+  /** Keeps the files until the returned function is called. */
+  hold(): () => void {
+    this.#holders++;
+    return () => void this.#holders--;
+  }
+
+  /** No further follower gets it. */
+  drop(): void {
+    this.#groups = [];
   }
 
   stop(): void {
     this.#timer?.cancel();
-    for (const origin of this.#groups.values()) release(origin);
-    this.#groups.clear();
+    this.#whyStop = new Error('the node is stopping');
   }
 
-  #check(): void {
-    this.#dropUseless();
-    this.#timer =
-      this.#groups.size === 0 ? null : this.#shards.options.clock.after(CHECK_MS, () => this.#check());
-  }
-
-  #dropUseless(): void {
-    const isOver = this.#shards.options.clock.monotonicMs() >= this.#untilMs || this.#isDiskShort();
-    for (const [group, origin] of this.#groups) {
-      if (!isOver && !group.replica.isStopped && group.log.firstIndex <= origin.held.flushedIndex + 1)
-        continue;
-      this.#groups.delete(group);
-      release(origin);
+  #load(): void {
+    const { disk, clock } = this.#shards.options;
+    try {
+      const list = readCheckedFile<List>(disk, `${this.directory}/${LIST_FILE}`, VERSION);
+      const plan = readPromotion(this.#shards)?.plan;
+      if (plan === undefined || planText(plan) !== list.plan) return;
+      this.#groups = list.groups;
+      this.#untilMs = (plan.heldAtMs ?? plan.timeMs) + KEEP_LOG_MS.continuous;
+      if (clock.wallMs() < this.#untilMs) this.#history.keepLog(this.#untilMs - clock.wallMs());
+    } catch (error) {
+      // Other nodes have the origin too.
+      if (!(error instanceof EnvelopeError)) throw error;
     }
   }
-}
 
-function release(origin: { readonly held: HeldTables; holders: number }): void {
-  if (--origin.holders === 0) origin.held.release();
+  #checkLater(): void {
+    const { disk, clock } = this.#shards.options;
+    this.#timer = clock.after(CHECK_MS, () => {
+      if (this.usableGroups().length > 0 || this.#holders > 0) this.#checkLater();
+      else
+        runSteps(
+          removeInSteps(disk, this.directory),
+          clock,
+          () => this.#whyStop,
+          ({ ok }) => ok || this.#whyStop !== null || this.#checkLater(),
+        );
+    });
+  }
 }

@@ -35,6 +35,7 @@ export const PROMOTION = feature({
     const watch = new StandbyWatch({ shards, bus, peers, primary, followers });
     backups.hearsSuccessor = () => watch.hearsSuccessor;
     const last = new LastFollowers({ shards, history, followers, status });
+    history.withholdsLog = () => last.areGivenUp && watch.hearsSuccessor;
     return { primary, watch, last, successor: new Successor(shards) };
   },
   commands: {
@@ -54,7 +55,7 @@ export const PROMOTION = feature({
       const words = args.map((word) => fromUtf8(word));
       const say = (text: string): void => done({ type: 'simple', text });
       const state = options.standby?.stateAs?.(words[0]);
-      if (isWord(verb, 'TELL')) say(watch.onTold(words));
+      if (isWord(verb, 'TELL')) say(watch.onProof(words, 'told'));
       else if (isWord(verb, 'FOLLOWS'))
         say(followers.reportOfHistoryStandby(args) ? SuccessionAnswer.Following : SuccessionAnswer.Unknown);
       else if (!isWord(verb, 'ASK')) done(errorReply('syntax error'));

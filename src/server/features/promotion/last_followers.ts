@@ -47,13 +47,18 @@ export class LastFollowers {
     this.#missing = all.filter((isSilent) => isSilent());
   }
 
+  /** The time for those that were down has passed. */
+  get areGivenUp(): boolean {
+    const nowMs = this.#parts.shards.options.clock.monotonicMs();
+    return nowMs >= (this.#sinceMs ?? nowMs) + PATIENCE_MS;
+  }
+
   /** It must be asked at least every few seconds, to notice a follower that has come back. */
   get remain(): boolean {
     const { shards, history } = this.#parts;
     const nowMs = shards.options.clock.monotonicMs();
-    const sinceMs = this.#sinceMs ?? nowMs;
     this.#missing = this.#missing.filter((isSilent) => isSilent());
-    const isQuiet = nowMs >= Math.max(sinceMs, history.askedAtMs) + QUIET_MS;
-    return nowMs < sinceMs + PATIENCE_MS && (!isQuiet || this.#missing.length > 0);
+    const isQuiet = nowMs >= Math.max(this.#sinceMs ?? nowMs, history.askedAtMs) + QUIET_MS;
+    return !this.areGivenUp && (!isQuiet || this.#missing.length > 0);
   }
 }

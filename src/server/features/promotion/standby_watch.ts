@@ -2,9 +2,11 @@
  * A primary's part in `wire/backup/succession.ts`. It asks each standby that has fallen silent. A node that starts serves no data
  * until it has heard from all of them, for a bounded time.
  *
- * Once it knows of a promotion, the node closes its fence and retires the cluster. A standby's user that may only copy the data
- * must not send clients anywhere, or end the cluster. So such a standby has no address here, and it only closes the fence, until
- * BACKUP FORGET.
+ * Once it knows of a promotion, the node closes its fence and retires the cluster. In two cases it only closes the fence, until
+ * BACKUP FORGET, and sends no client anywhere:
+ *
+ * - The standby's user may only copy the data. Such a standby has no address here.
+ * - Only this node has dialled. A copy of the primary's directories asks the same standbys, but they never dial the copy.
  */
 
 import type { Outcome } from '../../../base/errors.ts';
@@ -56,18 +58,24 @@ export class StandbyWatch {
     this.#parts = parts;
     this.#successorHeardAtMs = clock.monotonicMs();
     this.#standbys = storedStandbys(shards) ?? [];
-    shards.standbys = addressesOf(this.#standbys);
+    this.#nameStandbys();
     for (const { name } of parts.primary.retirement === null ? this.#standbys : []) this.#awaited.add(name);
     if (this.#awaited.size > 0) {
       shards.fence.set('holding');
       this.#timer = clock.after(START_WAIT_MS, () => this.#awaitNoMore(...this.#awaited));
     }
-    followers.onStandbyHeard = (name) => this.#awaitNoMore(name);
+    followers.onStandbyHeard = (name) => {
+      this.#nameStandbys();
+      this.#awaitNoMore(name);
+    };
     bus.on(
       MessageType.StandbyPromoted,
-      (_from, [, ids]) => void this.onTold(decodeList(ids).map(decodeText)),
+      (_from, [, ids, isServing]) =>
+        void this.onProof(decodeList(ids).map(decodeText), isServing ? 'told' : 'asked'),
     );
     this.#planQuestions();
+    // The node is not open yet.
+    clock.later(() => this.review());
   }
 
   /** Whether this cluster has retired, and its successor runs. That one has the present users. */
@@ -86,10 +94,11 @@ export class StandbyWatch {
       this.#standbys = standbys;
       // A node that starts without a leader knows only what its tables have.
       shards.first.store.flush(() => {});
-      shards.standbys = addressesOf(standbys);
-      shards.onStandbys();
+      this.#nameStandbys();
       this.#awaitNoMore(...this.#awaited.difference(new Set(standbys.map(({ name }) => name))));
     }
+    const proved = standbys.flatMap(({ id }) => id ?? []);
+    if (this.#promoted === null && proved.length > 0) this.onProof(proved, 'asked');
     if (this.#promoted?.isServing === false && this.#standbysAmong(this.#promoted.ids).length === 0) {
       this.#promoted = null;
       shards.retirement = primary.retirement;
@@ -104,18 +113,21 @@ export class StandbyWatch {
     this.review();
   }
 
-  /** Takes the ids from anybody. */
-  onTold(ids: readonly string[]): string {
-    const { shards, primary, bus, peers } = this.#parts;
+  /** Takes the ids from anybody. @param how Whether the successor has dialled this cluster. */
+  onProof(ids: readonly string[], how: 'told' | 'asked'): string {
+    const { shards, primary, bus, peers, followers } = this.#parts;
     const known = primary.retirement;
     const found = this.#standbysAmong(ids);
     if (found.length === 0 && !isInFavourOf(known, ids)) return SuccessionAnswer.Unknown;
     // The cluster takes no writes anyway, and keeps the successor that its operator has chosen.
     if (known !== null && !isInFavourOf(known, ids)) return SuccessionAnswer.Retired;
     this.#successorHeardAtMs = shards.options.clock.monotonicMs();
-    if (this.#promoted !== null || known?.isServing === true) return SuccessionAnswer.Retired;
+    if (this.#promoted?.isServing === true || known?.isServing === true) return SuccessionAnswer.Retired;
+    const named = how === 'told' || this.#hasReported(found) ? addressesOf(found) : [];
+    const successor = known?.successor.length ? known.successor : named;
+    if (successor.length === 0) for (const standby of found) followers.notePromoted(standby);
+    if (successor.length === 0 && this.#promoted !== null) return SuccessionAnswer.Retired;
     sometimes('a primary hears that its standby was promoted');
-    const successor = known?.successor.length ? known.successor : addressesOf(found);
     const promoted = {
       successor,
       ids: known?.ids ?? found.map(({ id }) => id),
@@ -126,7 +138,8 @@ export class StandbyWatch {
     shards.options.logger.log('warn', 'standby-promoted', { standby: found.map(({ name }) => name).join() });
     shards.fence.set(promoted);
     primary.onRetirement(promoted);
-    for (const peer of peers.linked()) bus.send(peer, [MessageType.StandbyPromoted, promoted.ids]);
+    for (const peer of peers.linked())
+      bus.send(peer, [MessageType.StandbyPromoted, promoted.ids, promoted.isServing]);
     if (promoted.isServing) this.#retire(promoted);
     return SuccessionAnswer.Retired;
   }
@@ -138,6 +151,24 @@ export class StandbyWatch {
     for (const question of this.#questions.values()) question.stop();
     // The routers have stopped, and answer so.
     if (fence.isHolding) fence.set('open');
+  }
+
+  #nameStandbys(): void {
+    const { shards, primary } = this.#parts;
+    const standbys = addressesOf(this.#standbys);
+    const mayBeCopy =
+      standbys.length > 0 && primary.retirement === null && !this.#hasReported(this.#standbys);
+    if (mayBeCopy === shards.mayBeCopy && standbys.join() === shards.standbys.join()) return;
+    shards.standbys = standbys;
+    shards.mayBeCopy = mayBeCopy;
+    shards.onStandbys();
+  }
+
+  /** Whether any of them has, since this node's start. */
+  #hasReported(standbys: readonly KnownStandby[]): boolean {
+    return standbys.some(({ name }) =>
+      Number.isFinite(this.#parts.followers.silentMsOf({ use: 'standby', name })),
+    );
   }
 
   #awaitNoMore(...names: string[]): void {
@@ -224,7 +255,7 @@ export class StandbyWatch {
         }
         if (answer === SuccessionAnswer.Following || answer === SuccessionAnswer.Current)
           this.#awaitNoMore(name ?? '');
-        else if (answer !== null) this.onTold(answer.split(' '));
+        else if (answer !== null) this.onProof(answer.split(' '), 'asked');
         return name === null ? PAUSE_MS.ofSuccessor : PAUSE_MS.ofStandby;
       },
     });

@@ -9,9 +9,12 @@ import { readPromotion, readSystemKey } from '../../cluster/system_keys.ts';
 
 export function lineageOf(shards: Shards): Partial<Omit<Lineage, `$${string}`>> {
   if (shards.standby !== null) return { isStandby: true };
+  const ancestors = ancestorsOf(readPromotion(shards)).map(({ history }) => history);
+  // Without a history, a client keeps the standbys that it knows.
+  if (shards.mayBeCopy) return { ancestors };
   return {
     history: readSystemKey(shards, HISTORY_KEY) ?? '',
-    ancestors: ancestorsOf(readPromotion(shards)).map(({ history }) => history),
+    ancestors,
     standbys: shards.standbys.map(describeStored),
   };
 }

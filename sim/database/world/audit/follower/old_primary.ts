@@ -4,6 +4,8 @@
  */
 
 import { sometimes } from '../../../../../src/base/rare.ts';
+import type { Shards } from '../../../../../src/server/cluster/shards.ts';
+import { storedStandbys } from '../../../../../src/server/features/backup/follower_status.ts';
 import { describe } from '../../../model/reply.ts';
 import type { LineClient } from '../../clients/line_client.ts';
 import { repeat } from '../../profiles/profile.ts';
@@ -29,16 +31,22 @@ export function checkOldPrimary(world: WorldState, link: RegionLink, standbys: n
   hooks.onOpen = (_machine, node) => {
     if (node.internals.shards.standbys.length < standbys) graceMs = FENCE_MS;
   };
-  link.restore(world.random.fork('return').pick(['first', 'second', 'either'] as const));
+  const dialler = world.random.fork('return').pick(['first', 'second', 'either'] as const);
+  link.restore(dialler);
   expectNoService(world, 'after its return', () => graceMs);
   hooks.onOpen = () => {};
   if (graceMs === 0 && standbys > 0) sometimes('a lost primary serves nothing from its start on');
-  const hasRetired = (): boolean =>
-    machines.every(({ node }) => node?.internals.shards.first.stateMachine.state.retirement?.isServing);
+  // A cluster that nobody dials may be a copy, and only stores that it is fenced.
+  const hasNews = (shards: Shards): boolean =>
+    shards.first.stateMachine.state.retirement?.isServing === true ||
+    (dialler === 'first' && storedStandbys(shards)?.some(({ id }) => id !== undefined) === true);
+  const hasRetired = (): boolean => machines.every(({ node }) => node && hasNews(node.internals.shards));
   if (!advanceUntil(world, PATIENCE_MS, hasRetired)) world.fail('fence', 'the old primary does not retire');
   for (const { host, node } of machines) {
     const status = statusOf(world, host, node);
-    if (status !== 'refuses, not ready, slave, connect') world.fail('fence', `the retired ${host} ${status}`);
+    const isNamed = node?.internals.shards.retirement?.isServing === true;
+    if (!status.startsWith(isNamed ? 'refuses, not ready, slave, connect' : 'refuses, not ready'))
+      world.fail('fence', `the retired ${host} ${status}`);
   }
   link.cut();
   for (const machine of world.machines) if (machine.process.alive) world.lifecycle.crash(machine);
