@@ -76,8 +76,8 @@ export async function* measureSwitch(): AsyncIterable<Row> {
       [
         "the same: the proxy's errors, and its longest pause",
         `${books.errors.length}, ${inSeconds(books.pauseMs)}`,
-        '',
-        'only a pause',
+        'no error',
+        '2 s',
       ],
     ];
   });

@@ -6,6 +6,9 @@ export type Index = number & { readonly unit?: 'index' };
 /** A Raft term, from 1. 0 stands for "before the first election". */
 export type Term = number & { readonly unit?: 'term' };
 
+/** A restored, repaired or promoted store shares no history with any cluster, so its terms start again. This one has no leader. */
+export const NEW_STORE_TERM: Term = 1;
+
 /** One Raft group among those that share a log, 0 to 2^32 - 1. */
 export type GroupId = number & { readonly unit?: 'group' };
 

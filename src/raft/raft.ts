@@ -146,7 +146,7 @@ export class Raft {
     if (this.#role.role !== 'candidate') this.#role.resume(heardAtMs);
   }
 
-  /** Campaigns at once. Only the leader of the group that this one was split from may do so. */
+  /** Campaigns at once. No lease may exist: the group has just been split off or promoted. */
   campaign(nowMs: number): void {
     this.#setTime(nowMs);
     if (this.#core.mayCampaign) this.#campaign('vote', 'transfer');

@@ -66,6 +66,18 @@ describe('a planned switch', () => {
     expect(subscriber.raw.isClosed || subscriber.poll()?.[2] === 'hello').toBe(true);
   });
 
+  it('waits for no timeout', () => {
+    const rig = primary(3);
+    const standby = new StandbyRig(rig, 3).startAll().catchUp();
+    let fromUs = 0;
+    const onProgress = (text: string): void => {
+      if (text === 'retiring the primary') fromUs = rig.scheduler.nowUs;
+    };
+    standby.promote({ onProgress });
+    // The disks and the first handshakes take this long. An election timeout would add 400 ms.
+    expect((rig.scheduler.nowUs - fromUs) / 1000).toBeLessThan(550);
+  });
+
   it('can be made back, with the same settings at every start', () => {
     const rig = primary(1);
     const standby = new StandbyRig(rig, 'server').startAll().catchUp();

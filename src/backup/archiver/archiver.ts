@@ -17,7 +17,7 @@ import type { Clock } from '../../io/clock.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Random } from '../../io/random.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
-import { TERM } from '../../tools/inspect/new_store.ts';
+import { NEW_STORE_TERM } from '../../log/entry.ts';
 import { type MarkedEntry, NO_MOMENT } from '../../wire/backup/history_transfer.ts';
 import { again, CLOCK_DIFFERENCE_MS_MAX, type Cut, CutTaker } from '../cluster/cut_taker.ts';
 import { type HeldGroup, HeldTables } from '../cluster/held_tables.ts';
@@ -344,7 +344,7 @@ export class Archiver {
     });
     this.#logLinks.close();
     if (groups === null) return;
-    const entries = groups.map(({ group, end, index }) => ({ group, end, index, term: TERM }));
+    const entries = groups.map(({ group, end, index }) => ({ group, end, index, term: NEW_STORE_TERM }));
     // The origin may have writes from after the time of the standby's last moment, but none from after its promotion.
     const [{ timeMs: lastMs, heldAtMs = 0 }] = cut.ancestors;
     const timeMs = Math.min(Math.max(lastMs + 1, heldAtMs), cut.timeMs);

@@ -18,6 +18,7 @@ import { diverged, type MomentLog } from './moment_log.ts';
 import { type Base, type Contact, type Gap, type Intake, otherHistory, type Source } from './source.ts';
 
 const INTERVAL_MS = 200;
+const HURRIED_INTERVAL_MS = 25;
 /**
  * A cut through shards may put off their commits only after so many intervals without a cut, which is as often as a backup's. Doing
  * so in each interval doubled the writes' 99th percentile.
@@ -52,6 +53,7 @@ export class ClusterSource implements Source {
   /** How often in a row reading the log has been tried. */
   #attempts = 0;
   #interruptions = 0;
+  #hurriesUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ClusterSourceOptions) {
     this.address = [options.from, ...(options.others ?? [])].map(formatAddress).join();
@@ -144,7 +146,8 @@ export class ClusterSource implements Source {
         if (gap !== null) return this.#cuts.parting === null ? gap : SWITCH;
         intake.onFetched();
       }
-      yield* this.#waits.pause(beganAtMs + intervalMs - clock.monotonicMs());
+      const pauseMs = beganAtMs < this.#hurriesUntilMs ? HURRIED_INTERVAL_MS : intervalMs;
+      yield* this.#waits.pause(beganAtMs + pauseMs - clock.monotonicMs());
     }
   }
 
@@ -154,6 +157,10 @@ export class ClusterSource implements Source {
 
   enrol(digest: string, address: string): void {
     if (this.#reporter !== undefined) this.#reporter.enrolment = [digest, address];
+  }
+
+  hurry(forMs: number): void {
+    this.#hurriesUntilMs = this.#options.clock.monotonicMs() + forMs;
   }
 
   contact(): Contact {

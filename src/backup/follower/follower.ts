@@ -6,7 +6,7 @@
  * stores are exactly at the last checkpoint, and that log has the later moments. Only the user takes a checkpoint, so a change
  * stream takes none before its sink has confirmed the events.
  *
- * One call may run at a time, apart from `status`, `readLog` and `close`.
+ * One call may run at a time, apart from `status`, `endWait`, `readLog` and `close`.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -79,6 +79,7 @@ export class Follower {
   #fetcher: Fetcher | null = null;
   #isClosed = false;
   #isChanging = false;
+  #isWaitEnded = false;
   #afterChange = (): void => {};
   /** A checkpoint in the background has failed with this, and no call has thrown it yet. */
   #unreported: Error | null = null;
@@ -161,7 +162,14 @@ export class Follower {
   *next(waitMs = Number.POSITIVE_INFINITY): Steps<'moment' | 'none' | Gap> {
     assert(this.#copy !== null, 'a follower applies moments to a base');
     this.#throwUnreported();
-    return yield* this.#advance(this.#copy, waitMs);
+    this.#isWaitEnded = false;
+    return yield* this.#advance(this.#copy, waitMs, 0, () => this.#isWaitEnded);
+  }
+
+  /** Makes a running `next` return without waiting for a moment. */
+  endWait(): void {
+    this.#isWaitEnded = true;
+    this.#waits.wake();
   }
 
   /** Waits until the source has answered or failed. */
@@ -376,12 +384,18 @@ export class Follower {
   }
 
   /** @param goalMs The time that progress counts towards, if that is not the present. */
-  *#advance(copy: Copy, waitMs: number, goalMs = 0): Steps<'moment' | 'none' | Gap> {
+  *#advance(
+    copy: Copy,
+    waitMs: number,
+    goalMs: number,
+    isEnded = () => false,
+  ): Steps<'moment' | 'none' | Gap> {
     const { clock, source } = this.#options;
     const currentAtMs = (): number => this.#currentAtMs(copy) ?? 0;
     const isIdle = (): boolean => currentAtMs() >= (copy.moment?.timeMs ?? 0) + IDLE_STEP_MS;
     const hasNews = (): boolean =>
       this.#isClosed ||
+      isEnded() ||
       copy.hasStoredMoments ||
       isIdle() ||
       copy.log.trouble !== null ||

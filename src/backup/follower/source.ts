@@ -81,6 +81,8 @@ export interface Source {
   recall?(history: string, members: Marked['members'], standbys: readonly string[]): void;
   /** Tells a cluster how this standby will prove its promotion, and where it listens. */
   enrol?(digest: string, address: string): void;
+  /** A cluster's source takes moments more often for a while, since clients wait for the next. */
+  hurry?(forMs: number): void;
   /** What it knows of a cluster. */
   contact?(): Contact;
   /** Tells a cluster of its follower. It does not wait. */

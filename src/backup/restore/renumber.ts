@@ -9,9 +9,9 @@ import { shardDirectory, shardsWithDirectory } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import { groupOfShard, shardOfGroup } from '../../kv/shard/shard_group.ts';
-import type { Entry } from '../../log/entry.ts';
+import { type Entry, NEW_STORE_TERM } from '../../log/entry.ts';
 import { readState } from '../../lsm/store_files.ts';
-import { GROUP, TERM } from '../../tools/inspect/new_store.ts';
+import { GROUP } from '../../tools/inspect/new_store.ts';
 import { salvageLog } from '../../tools/inspect/salvage_log.ts';
 import { type EntryRun, packEntries } from '../../wire/backup/history_transfer.ts';
 import { Replay, type ReplayOptions } from './replay.ts';
@@ -80,7 +80,7 @@ function entriesAfter(disk: Disk, directory: string, { shard, index: flushedInde
   for (let index = flushedIndex + 1; index <= log.lastIndex; index++) {
     const entry = log.entry(index);
     assert(entry !== null, 'a verified log has every entry after its tables', { group, index });
-    entries.push({ ...entry, index, term: TERM });
+    entries.push({ ...entry, index, term: NEW_STORE_TERM });
   }
   return { group, firstIndex: flushedIndex + 1, entries: packEntries(entries) };
 }

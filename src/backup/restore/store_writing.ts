@@ -8,9 +8,9 @@ import type { Disk } from '../../io/disk.ts';
 import { silentLogger } from '../../io/logger.ts';
 import type { Steps } from '../../io/steps.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
-import type { Entry, Index } from '../../log/entry.ts';
+import { type Entry, type Index, NEW_STORE_TERM } from '../../log/entry.ts';
 import type { TableEntry } from '../../lsm/manifest.ts';
-import { GROUP, TERM, writeManifest } from '../../tools/inspect/new_store.ts';
+import { GROUP, writeManifest } from '../../tools/inspect/new_store.ts';
 
 export interface GroupTables {
   /** See `ManifestState`. */
@@ -42,7 +42,7 @@ export function* writeStore(
   for (const name of disk.list(log)) if (!isSystemEntry(name)) disk.remove(`${log}/${name}`);
   const entry = (): Entry => assert(false, 'the log has no entries') as never;
   const [{ index: lastIndex }] = groups;
-  const first = { group: GROUP, term: TERM, flushedIndex: lastIndex, lastIndex, entry };
+  const first = { group: GROUP, term: NEW_STORE_TERM, flushedIndex: lastIndex, lastIndex, entry };
   const shards = new Map(
     groups.flatMap(({ shard, index }) => (shard === null ? [] : [[groupOfShard(shard), index]])),
   );

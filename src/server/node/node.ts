@@ -60,7 +60,7 @@ import { Peers } from '../peers/peers.ts';
 import { assembleFrontends, type Frontends } from './frontends.ts';
 import { Listeners } from './listeners.ts';
 import { type NotReady, nodeStatus, ONLY_RESERVE, whyNotReady } from './node_status.ts';
-import { Shutdown } from './shutdown.ts';
+import { Shutdown, type ShutdownOptions } from './shutdown.ts';
 
 export type { NodeOptions } from '../options/node_options.ts';
 
@@ -383,7 +383,7 @@ export class Node {
    * Shuts down gracefully: transfers leadership, answers pending requests (both within a time limit), syncs the log,
    * flushes and closes the files. If the node is already stopping, `done` is called at once.
    */
-  stop(done: (error: Error | null) => void): void {
+  stop(done: (error: Error | null) => void, pace: ShutdownOptions['pace'] = 'graceful'): void {
     if (this.isStopped) {
       done(null);
       return;
@@ -395,6 +395,7 @@ export class Node {
       clock,
       logger,
       handOverMs: timing.electionTimeoutMs,
+      pace,
       listeners: this.#listeners,
       done: () => this.#close(done),
     });

@@ -24,6 +24,8 @@ export interface ShutdownOptions {
   readonly logger: Logger;
   /** Time limit for the leadership transfer, including the election. */
   readonly handOverMs: number;
+  /** `quick` only answers the requests in flight. That suits a standby, which executes no write. */
+  readonly pace: 'graceful' | 'quick';
   readonly listeners: Pick<Listeners, 'accepted' | 'closePorts' | 'expectsRequests'>;
   /** Called after the last phase, unless the shutdown was cancelled. */
   readonly done: () => void;
@@ -78,7 +80,7 @@ export class Shutdown {
   }
 
   #refuse(): void {
-    const { routers, clock, listeners } = this.#options;
+    const { routers, clock, listeners, pace } = this.#options;
     for (const router of routers.values()) router.drain();
     const sinceMs = clock.monotonicMs();
     let count = listeners.accepted;
@@ -86,18 +88,18 @@ export class Shutdown {
       // Closing a port resets the connections in its backlog. The backlog is empty after a turn that accepted none.
       const isBacklogEmpty = listeners.accepted === count;
       count = listeners.accepted;
-      return isBacklogEmpty && clock.monotonicMs() >= sinceMs + REFUSE_MS_MIN;
+      return pace === 'quick' || (isBacklogEmpty && clock.monotonicMs() >= sinceMs + REFUSE_MS_MIN);
     };
     this.#await({ msMax: REFUSE_MS_MAX, until, next: () => this.#drain(sinceMs) });
   }
 
   #drain(sinceMs: number): void {
-    const { groups, routers, listeners, done } = this.#options;
+    const { groups, routers, listeners, pace, done } = this.#options;
     listeners.closePorts();
     const until = (): boolean =>
       groups.every(({ replica }) => replica.isIdle && !replica.raft.isTransferring) &&
       [...routers.values()].every((router) => router.isIdle) &&
-      !listeners.expectsRequests(sinceMs);
+      (pace === 'quick' || !listeners.expectsRequests(sinceMs));
     this.#await({ msMax: DRAIN_MS_MAX, until, next: done });
   }
 

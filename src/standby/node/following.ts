@@ -37,7 +37,7 @@ import type { Standby } from '../views/standby.ts';
 import type { Announcer } from './announcer.ts';
 import { Lockout } from './lockout.ts';
 
-/** A request of `envelopedb promote` waits at most this long for an idle loop. */
+/** An idle loop looks for damage this often. */
 const STEP_MS = 100;
 /** While it catches up, the loop shows a moment this often. */
 const SHOW_MS = 200;
@@ -157,6 +157,11 @@ export class Following {
     if (follower.status().trouble === null) this.problem = null;
   }
 
+  /** For while clients wait for the primary's last moment. */
+  hurry(forMs: number): void {
+    this.#options.source.hurry?.(forMs);
+  }
+
   /** Shows the last moment that has been fetched, and makes it the checkpoint. */
   *settle(): Steps<void> {
     const follower = yield* this.#open();
@@ -176,8 +181,9 @@ export class Following {
     this.#follower?.useSource(source);
   }
 
-  /** Makes a running `advance` give up its base. */
-  interruptBase(): void {
+  /** Makes a running `advance` return soon. It gives up a base for that. */
+  interrupt(): void {
+    this.#follower?.endWait();
     if (this.#base === null) return;
     this.#base.stop = new EnvelopeError('REFUSED', 'a promotion has interrupted the new base');
     this.#options.source.interrupt();

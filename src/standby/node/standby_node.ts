@@ -50,6 +50,8 @@ const REPORT_MS = 1000;
 const REQUESTS_MAX = 64;
 /** A promotion that has asked nothing for this long has probably been interrupted. */
 const HELD_AFTER_MS = 10_000;
+/** The primary retires within this time after `flush`, unless something is slow anyway. */
+const HURRY_MS = 10_000;
 const REFUSED_BY_PRIMARY =
   'the primary runs, and refuses the login of this standby: correct --standby-password-file';
 const HELD = 'a promotion holds this standby: repeat envelopedb promote, or end it with --cancel';
@@ -243,14 +245,14 @@ class StandbyNode {
     front.onStopped = () => {
       isServing = false;
       reporter.cancel();
-      following.interruptBase();
+      following.interrupt();
       this.#waits.wake();
     };
     onFront(front);
     while (!front.isStopped && this.#stage.name !== 'committed' && !this.#isLeftOut(following))
       yield* this.#step(following, front);
     const { isStopped } = front;
-    if (!isStopped) yield (done) => front.stop(done);
+    if (!isStopped) yield (done) => front.stop(done, 'quick');
     // A node that is shutting down still answers its clients.
     yield* this.#waits.until(() => !isServing);
     this.#preparation?.close();
@@ -378,7 +380,7 @@ class StandbyNode {
       done({ ok: true, value: null });
     else {
       this.#requests.push({ request, done });
-      following.interruptBase();
+      following.interrupt();
       this.#waits.wake();
     }
   };
@@ -390,8 +392,10 @@ class StandbyNode {
       case 'flush':
         this.#files.assertLinkable();
         if (isFollowing) yield* following.settle();
+        following.hurry(HURRY_MS);
         return null;
       case 'hold':
+        following.hurry(0);
         if (isFollowing) {
           yield* following.settle();
           yield* this.#enter({ name: 'held' });

@@ -1,12 +1,11 @@
 import type { Disk } from '../../io/disk.ts';
 import { resultOf, type Steps } from '../../io/steps.ts';
+import { NEW_STORE_TERM } from '../../log/entry.ts';
 import { type OpenedFiles, readState, renewManifest } from '../../lsm/store_files.ts';
 import type { Member } from '../../raft/configuration.ts';
 import { HardStateFile } from '../../replica/hard_state_file.ts';
 
 export const GROUP = 1;
-/** A new store shares no history with any cluster, so terms start again. */
-export const TERM = 1;
 /** A shard always records its members. A standalone server never dials itself, so its address here is not used. */
 export const STANDALONE: Member = { id: 1, address: 'localhost:1', identity: 0 };
 
@@ -34,7 +33,7 @@ export function* writeVotes(
     (opened) => opened.close(),
   );
   try {
-    yield (done) => file.save({ term: TERM, vote }, done);
+    yield (done) => file.save({ term: NEW_STORE_TERM, vote }, done);
     const { mark } = group === GROUP ? readState(disk, `${directory}/tables`) : {};
     if (mark !== undefined) yield (done) => file.saveMark(mark, done);
   } finally {

@@ -14,8 +14,9 @@ import type { Target } from '../../directory/target.ts';
 import type { Disk } from '../../io/disk.ts';
 import { silentLogger } from '../../io/logger.ts';
 import type { Steps } from '../../io/steps.ts';
+import { NEW_STORE_TERM } from '../../log/entry.ts';
 import type { Loss } from './loss.ts';
-import { GROUP, STANDALONE, TERM, writeVotes } from './new_store.ts';
+import { GROUP, STANDALONE, writeVotes } from './new_store.ts';
 import { repairShards } from './repair_shards.ts';
 import { type GroupSalvageOptions, salvageGroup } from './salvage_group.ts';
 import { isStore, verify } from './verify.ts';
@@ -80,7 +81,7 @@ function* rebuild(disk: Disk, directory: string, partial: string, options: Repai
       `${directory} has shards, which an embedded store cannot have: use --as server`,
     );
   const seams = { disk, clock: options.clock, logger: silentLogger };
-  if (!hasShards) yield* writeLog(seams, `${partial}/log`, { ...first, group: GROUP, term: TERM });
+  if (!hasShards) yield* writeLog(seams, `${partial}/log`, { ...first, group: GROUP, term: NEW_STORE_TERM });
   const { groups, losses, notes } = hasShards
     ? yield* repairShards({ ...options, disk, directory, partial }, first)
     : { groups: [first], losses: first.losses, notes: [...first.notes] };

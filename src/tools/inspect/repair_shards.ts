@@ -35,12 +35,12 @@ import type { Write } from '../../kv/requests/request.ts';
 import { finishOf } from '../../kv/shard/intents.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
 import { StateMachine } from '../../kv/state_machine.ts';
-import { EntryKind, type GroupId, type Index } from '../../log/entry.ts';
+import { EntryKind, type GroupId, type Index, NEW_STORE_TERM } from '../../log/entry.ts';
 import { Store } from '../../lsm/store.ts';
 import { encodeConfiguration, foundingConfiguration } from '../../raft/configuration.ts';
 import { readVotes } from '../../replica/hard_state_file.ts';
 import { ANY_KEY, type Loss } from './loss.ts';
-import { GROUP, STANDALONE, TERM, writeVotes } from './new_store.ts';
+import { GROUP, STANDALONE, writeVotes } from './new_store.ts';
 import { readWhole } from './read_around.ts';
 import { type GroupSalvageOptions, type SalvagedGroup, salvageGroup } from './salvage_group.ts';
 
@@ -111,7 +111,13 @@ class ShardRepairer {
     if (this.#replicas.length > 1) this.#report.notes.push(MAY_BE_HALF_APPLIED);
     yield* this.#alignSearchIndexes();
     const lastIndex = yield* this.#change(null, (store) => this.#rebuildFirst(store, first));
-    const log = { group: GROUP, term: TERM, flushedIndex: lastIndex, lastIndex, entry: first.entry };
+    const log = {
+      group: GROUP,
+      term: NEW_STORE_TERM,
+      flushedIndex: lastIndex,
+      lastIndex,
+      entry: first.entry,
+    };
     yield* writeLog({ disk, clock, logger: silentLogger }, `${partial}/log`, log, this.#indices);
     return { ...this.#report, losses: withoutRepeats(this.#report.losses) };
   }

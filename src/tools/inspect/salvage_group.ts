@@ -15,7 +15,7 @@ import type { Steps } from '../../io/steps.ts';
 import { decodeWrite } from '../../kv/operations/write_codec.ts';
 import { configurationKey, Owner, systemKey } from '../../kv/records/key_space.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
-import { type Entry, EntryKind, type GroupId, type Index } from '../../log/entry.ts';
+import { type Entry, EntryKind, type GroupId, type Index, NEW_STORE_TERM } from '../../log/entry.ts';
 import { type TableEntry, VALUE_LEVEL } from '../../lsm/manifest.ts';
 import type { RangeTombstone } from '../../lsm/range_tombstones.ts';
 import type { Cursor } from '../../lsm/record.ts';
@@ -28,7 +28,7 @@ import { entryOf } from '../../lsm/table_set.ts';
 import { fixedGroupIn } from '../../migrate/fixed_groups.ts';
 import { causeOf } from './item.ts';
 import { ANY_KEY, covers, type Loss } from './loss.ts';
-import { GROUP, TERM, writeManifest } from './new_store.ts';
+import { GROUP, writeManifest } from './new_store.ts';
 import { repairMembers } from './repair_members.ts';
 import { type LogSalvage, salvageLog } from './salvage_log.ts';
 import {
@@ -388,7 +388,7 @@ class GroupSalvage {
 
   #entry(log: LogSalvage, index: Index): Entry {
     const found = log.entry(index);
-    const none = { index, term: TERM, kind: EntryKind.Noop, payload: new Uint8Array(0) };
+    const none = { index, term: NEW_STORE_TERM, kind: EntryKind.Noop, payload: new Uint8Array(0) };
     // Configuration entries become no-ops, because the new store belongs to no group.
     if (found === null || found.kind !== EntryKind.Command) return none;
     try {
@@ -399,7 +399,7 @@ class GroupSalvage {
       this.#lose(this.#logDirectory, 0, what, 'it was left out: any key may hold what it held before');
       return none;
     }
-    return { index, term: TERM, kind: EntryKind.Command, payload: found.payload };
+    return { index, term: NEW_STORE_TERM, kind: EntryKind.Command, payload: found.payload };
   }
 
   #lose(path: string, offset: number, what: string, effect: string): void {

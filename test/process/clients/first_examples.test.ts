@@ -68,11 +68,12 @@ describe.skipIf(lacks('python3 -m pip --version'))('Python', () => {
     '%s of %s',
     async (name, release) => {
       const target = `${BUILT}/${release}`;
+      // redis-om needs redisvl, which has no release for Python 3.15. So that folder has a `.python-version`.
+      const cwd = `${HERE}examples${name === 'object_mapper' ? '/redis_om' : ''}`;
       if (!existsSync(target))
-        await run('python3', ['-m', 'pip', 'install', '--no-compile', '--target', target, release]);
-      expect(
-        await example('env', `PYTHONPATH=${target}`, 'python3', `${HERE}examples/first_examples.py`, name),
-      ).toEqual([]);
+        await run('python3', ['-m', 'pip', 'install', '--no-compile', '--target', target, release], { cwd });
+      const script = `${HERE}examples/first_examples.py`;
+      expect(await example('env', '-C', cwd, `PYTHONPATH=${target}`, 'python3', script, name)).toEqual([]);
     },
     BUILD_MS,
   );

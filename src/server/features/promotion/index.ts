@@ -17,6 +17,7 @@ import { secretsOf } from '../../options/node_options.ts';
 import { BACKUP } from '../backup/index.ts';
 import { BLOCKING } from '../blocking/index.ts';
 import { feature } from '../feature.ts';
+import { FirstElection } from './first_election.ts';
 import { LastFollowers } from './last_followers.ts';
 import { Primary } from './primary.ts';
 import { StandbyWatch } from './standby_watch.ts';
@@ -36,7 +37,13 @@ export const PROMOTION = feature({
     backups.hearsSuccessor = () => watch.hearsSuccessor;
     const last = new LastFollowers({ shards, history, followers, status });
     history.withholdsLog = () => last.areGivenUp && watch.hearsSuccessor;
-    return { primary, watch, last, successor: new Successor(shards) };
+    return {
+      primary,
+      watch,
+      last,
+      successor: new Successor(shards),
+      election: new FirstElection({ shards, peers }),
+    };
   },
   commands: {
     STANDBY: {
@@ -106,6 +113,7 @@ export const PROMOTION = feature({
       blocked.onRetired();
       for (const client of clients.listed) if (awaitsNews(client)) clients.kill(client);
     },
+    stopping: ({ election }) => election.stop(),
     stop: ({ primary, watch, successor }) => {
       for (const part of [primary, watch, successor]) part.stop();
     },
