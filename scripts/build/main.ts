@@ -30,14 +30,18 @@ if (!quiet) process.stderr.write(`envelopedb: building ${DIST}\n`);
 const stamp = stampOfSources();
 if (!update) rmSync(DIST, { recursive: true, force: true });
 
-const [bundles, site, playground] = await Promise.all([buildBundles(), buildSite(), buildPlayground()]);
+const [, bundles, site, playground] = await Promise.all([
+  update || writeTypes(DIST),
+  buildBundles(),
+  buildSite(),
+  buildPlayground(),
+]);
 for (const [name, text] of site) writeInDist(`src/server/admin/console/site/${name}`, text);
 for (const [name, text] of playground) writeInDist(`sim/playground/site/${name}`, text);
 for (const name of globSync(REPORT_FILES, { cwd: ROOT }))
   writeInDist(name, readFileSync(join(ROOT, name), 'utf8'));
 for (const [name, text] of bundles) writeInDist(name, text);
 if (update) removeOldBundles();
-else writeTypes(DIST);
 fillCodeCache();
 writeInDist('stamp', stamp);
 

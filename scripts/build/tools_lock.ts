@@ -17,6 +17,9 @@ const LIBRARIES = `@aws-sdk/client-s3 @msgpack/msgpack @noble/hashes @orama/stem
   porter2 preact pretty-bytes pretty-ms progress prom-client re2js rou3 seedrandom smol-toml string-width tar
   unicode-case-folding`;
 
+/** Libraries ask for these, and no bundle has them. */
+const UNUSED = /^(ajv|ajv-draft-04|avsc|lodash|protobufjs)$/;
+
 type Versions = Record<string, string>;
 
 interface LockedPackage {
@@ -45,7 +48,10 @@ export function toolsLock(): string {
   const devDependencies = Object.fromEntries(
     names.map((name) => [name, lock.packages[''].devDependencies[name]]),
   );
-  const all: LockedPackages = { ...lock.packages, '': { ...lock.packages[''], devDependencies } };
+  const all: LockedPackages = JSON.parse(
+    JSON.stringify({ ...lock.packages, '': { ...lock.packages[''], devDependencies } }),
+    (name, value) => (UNUSED.test(name) ? undefined : value),
+  );
   const reached = new Set(['']);
   // The loop also visits the packages that it adds.
   for (const path of reached)
