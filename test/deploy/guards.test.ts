@@ -41,8 +41,14 @@ describe.skipIf(!HAS_KUBERNETES)(`the StatefulSet${NO_KUBERNETES}`, () => {
         ).toMatchObject([{ status: { currentHealthy, expectedPods: 3 } }]),
       );
     const before = await until(() => Promise.all([0, 1, 2].map(uidOf)));
+    // The controller backs off after refusals. With real pods it looks again after `minReadySeconds`, which these have long passed.
     const untilReplaced = (ordinal: number) =>
-      until(async () => expect(await uidOf(ordinal)).not.toBe(before[ordinal]));
+      until(async () => {
+        await plane.call('PATCH', `/apis/apps/v1/namespaces/${namespace}/statefulsets/envelopedb`, {
+          metadata: { annotations: { looked: `${performance.now()}` } },
+        });
+        expect(await uidOf(ordinal)).not.toBe(before[ordinal]);
+      });
 
     await Promise.all([report(1, 'True'), report(2, 'True')]);
     await untilHealthy(2);

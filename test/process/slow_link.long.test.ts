@@ -70,7 +70,6 @@ it('every follower gets a long value, and says its true lag meanwhile', async ()
   onTestFinished(() => client.close());
   await client.command('SET', 'long', randomBytes(VALUE_BYTES));
   const writtenAtMs = performance.now();
-  await pause(25_000);
   const lagsMs = async (): Promise<number[]> => {
     const info = [...((await servers.info(primaryPort)) ?? [])];
     const shown = info.flatMap(([name, text]) =>
@@ -82,6 +81,7 @@ it('every follower gets a long value, and says its true lag meanwhile', async ()
       await field(primaryPort, 'backup_age_ms'),
     ].map(Number);
   };
+  await eventually('a long lag', WAIT_MS, async () => (await lagsMs()).some((ms) => ms > 25_000) || null);
   const [lags, elapsedMs] = [await lagsMs(), performance.now() - writtenAtMs];
   console.log(`after ${Math.round(elapsedMs)} ms the lags are ${lags.join(', ')}`);
   expect(lags.map((ms) => Math.abs(ms - elapsedMs) < 5000)).toEqual([true, true, true, true]);
