@@ -119,17 +119,13 @@ class BackupFetcher {
     if (log === null) return yield* writeStore(this.#options, directory, held);
     const { cut, runs } = log;
     const source = `the log of ${formatAddress(this.#options.from)}`;
-    const replay = new Replay({ ...this.#options, directory, groups: cut.entries.length });
-    try {
-      yield* replay.open(held);
-      for (const run of runs) yield* replay.apply(run, source);
-      replay.assertAt(cut.entries, source);
-      replay.endTransactions();
-      const mark = Math.max(cut.mark, ...held.map((group) => group.mark));
-      yield* replay.finish(`${cut.history}-${cut.timeMs}`, mark);
-    } finally {
-      replay.close();
-    }
+    using replay = new Replay({ ...this.#options, directory, groups: cut.entries.length });
+    yield* replay.open(held);
+    for (const run of runs) yield* replay.apply(run, source);
+    replay.assertAt(cut.entries, source);
+    replay.endTransactions();
+    const mark = Math.max(cut.mark, ...held.map((group) => group.mark));
+    yield* replay.finish(`${cut.history}-${cut.timeMs}`, mark);
   }
 
   *#takeTables(): Steps<HeldMoment> {

@@ -4,7 +4,7 @@ import { isUserKey, userKeyOf } from '../kv/records/key_space.ts';
 
 /** Formats a store key as `bucket/key`, with JSON escapes. */
 export function describeKey(name: Uint8Array): string {
-  if (!isUserKey(name)) return `(internal ${Buffer.from(name).toString('hex')})`;
+  if (!isUserKey(name)) return `(internal ${name.toHex()})`;
   const { bucket, key } = userKeyOf(name);
   return `${escaped(bucket)}/${describeText(key)}`;
 }

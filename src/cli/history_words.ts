@@ -27,5 +27,5 @@ export function describeBuckets(bucket: string | null): string {
 /** Bytes that are no text go into a field of another name, as in an export. */
 export function jsonField(name: string, bytes: Uint8Array): Record<string, string> {
   const text = strictUtf8(bytes);
-  return text === null ? { [`${name}_base64`]: Buffer.from(bytes).toString('base64') } : { [name]: text };
+  return text === null ? { [`${name}_base64`]: bytes.toBase64() } : { [name]: text };
 }

@@ -100,7 +100,7 @@ function fieldsAsJson(fields: Fields): Record<string, unknown> {
   for (const [name, value] of Object.entries(fields)) {
     if (value instanceof Uint8Array) {
       json[name] = PLAIN_BYTES.has(name) ? describeText(value) : describeKey(value);
-      json[`${name}Hex`] = Buffer.from(value).toString('hex');
+      json[`${name}Hex`] = value.toHex();
     } else json[name] = typeof value === 'object' ? value.map(fieldsAsJson) : value;
   }
   return json;

@@ -155,7 +155,7 @@ function parseJson(bytes: Uint8Array): unknown {
 export function withKeyInError(error: unknown, bucket: string, key: Uint8Array): unknown {
   if (!(error instanceof EnvelopeError) || error.code !== 'ENCODING') return error;
   const name = strictUtf8(key);
-  const shown = name === null ? `0x${Buffer.from(key).toString('hex')}` : `'${name}'`;
+  const shown = name === null ? `0x${key.toHex()}` : `'${name}'`;
   return new EnvelopeError(error.code, `the value of ${shown} in bucket '${bucket}': ${error.message}`);
 }
 

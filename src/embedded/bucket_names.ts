@@ -11,17 +11,13 @@ import { live, type Moment } from './moment.ts';
  */
 export function bucketNames(engine: Engine, moment: Moment): string[] {
   const names: string[] = [];
-  const iterator = engine.iterator(userRange, moment);
-  try {
-    while (iterator.next()) {
-      if (live(iterator.peek(), moment.timeMs) === null) continue;
-      const { bucket, end } = bucketOf(iterator.key());
-      // A store converted from a node's directory contains that node's users.
-      if (bucket !== SYSTEM_BUCKET) names.push(bucket);
-      iterator.seek(end);
-    }
-    return names;
-  } finally {
-    iterator.close();
+  using iterator = engine.iterator(userRange, moment);
+  while (iterator.next()) {
+    if (live(iterator.peek(), moment.timeMs) === null) continue;
+    const { bucket, end } = bucketOf(iterator.key());
+    // A store converted from a node's directory contains that node's users.
+    if (bucket !== SYSTEM_BUCKET) names.push(bucket);
+    iterator.seek(end);
   }
+  return names;
 }

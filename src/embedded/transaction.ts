@@ -78,27 +78,23 @@ export class Transaction {
     const changes = this.#changesWithin(bucket, range);
     const { keys } = Bucket.encodingsOf(bucket);
     const entries: [K, V][] = [];
-    const cursor = bucket.cursor({ ...range, limit: Number.POSITIVE_INFINITY });
-    try {
-      let isThere = cursor.next();
-      let at = 0;
-      while (entries.length < limit && (isThere || at < changes.length)) {
-        const change = changes.at(at);
-        // Negative: the cursor's key comes first. Zero: the change overrides the cursor's key.
-        const order =
-          change === undefined ? -1 : isThere ? direction * compareBytes(cursor.keyView, change.key) : 1;
-        if (change === undefined || order < 0) entries.push([cursor.key, cursor.value]);
-        else {
-          at++;
-          const value = this.#valueOf(bucket.name, change);
-          if (value !== null) entries.push([keys.decode(change.key), decoded(bucket, change.key, value)]);
-        }
-        if (order <= 0) isThere = cursor.next();
+    using cursor = bucket.cursor({ ...range, limit: Number.POSITIVE_INFINITY });
+    let isThere = cursor.next();
+    let at = 0;
+    while (entries.length < limit && (isThere || at < changes.length)) {
+      const change = changes.at(at);
+      // Negative: the cursor's key comes first. Zero: the change overrides the cursor's key.
+      const order =
+        change === undefined ? -1 : isThere ? direction * compareBytes(cursor.keyView, change.key) : 1;
+      if (change === undefined || order < 0) entries.push([cursor.key, cursor.value]);
+      else {
+        at++;
+        const value = this.#valueOf(bucket.name, change);
+        if (value !== null) entries.push([keys.decode(change.key), decoded(bucket, change.key, value)]);
       }
-      return entries;
-    } finally {
-      cursor.close();
+      if (order <= 0) isThere = cursor.next();
     }
+    return entries;
   }
 
   /** @throws LimitError, EnvelopeError `INVALID`. The transaction is then unchanged. */

@@ -14,8 +14,10 @@ export function defectLog(logger: Logger, clock: Pick<Clock, 'monotonicMs'>): De
     const frames = framesOf(error);
     // The first frame of an assertion is always the same.
     const key = frames.slice(0, 2).join();
-    const place = places.get(key) ?? { quietUntilMs: Number.NEGATIVE_INFINITY, unlogged: 0 };
-    places.set(key, place);
+    const place = places.getOrInsertComputed(key, () => ({
+      quietUntilMs: Number.NEGATIVE_INFINITY,
+      unlogged: 0,
+    }));
     place.unlogged++;
     if (clock.monotonicMs() < place.quietUntilMs) return;
     logger.log('error', 'defect-contained', {

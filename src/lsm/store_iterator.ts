@@ -212,6 +212,10 @@ export class StoreIterator {
     this.#onClose();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #nextKey(records: number): 'key' | 'end' | 'more' {
     const cursor = this.#merged;
     const { visible } = this.#sources;

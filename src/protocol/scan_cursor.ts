@@ -53,9 +53,7 @@ export function formatCursor(
 ): string {
   if (next === null) return '0';
   if (remember !== null && next.length > keyBytesMax) return remember(next).toString();
-  let hex = CURSOR_MARK;
-  for (const byte of next) hex += byte.toString(16).padStart(2, '0');
-  return BigInt(`0x${hex}`).toString();
+  return BigInt(`0x${CURSOR_MARK}${next.toHex()}`).toString();
 }
 
 /** Whether a node may remember a key under this number. */
@@ -91,7 +89,5 @@ export function parseCursor(
   if (isShortCursor(number)) return number;
   const hex = number.toString(16);
   if (hex.length % 2 === 0 || hex[0] !== '1') return null;
-  return Uint8Array.from({ length: (hex.length - 1) / 2 }, (_none, at) =>
-    Number.parseInt(hex.slice(1 + 2 * at, 3 + 2 * at), 16),
-  );
+  return Uint8Array.fromHex(hex.slice(1));
 }

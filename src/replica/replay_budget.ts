@@ -32,11 +32,12 @@ export class ReplayBudget {
 
   /** The store's latest entries have taken this long. */
   add(store: FlushedStore, ms: number): void {
-    let own = this.#stores.get(store);
-    if (own === undefined) {
-      own = { portions: new Queue(), portionsMs: 0, restMs: 0, isFlushing: false };
-      this.#stores.set(store, own);
-    }
+    const own = this.#stores.getOrInsertComputed(store, () => ({
+      portions: new Queue(),
+      portionsMs: 0,
+      restMs: 0,
+      isFlushing: false,
+    }));
     own.restMs += ms;
     if (own.restMs < PORTION_MS) return;
     own.portions.push({ index: store.appliedIndex, ms: own.restMs });

@@ -52,8 +52,7 @@ export function sharedMemoryFor(spec: VectorSpec): SharedMemory | null {
 
 function moduleFor(shape: Shape): object {
   const name = `${shape.kind} ${shape.codeWords}`;
-  const module = modules.get(name) ?? new wasm.Module(simdKernel(shape));
-  modules.set(name, module);
+  const module = modules.getOrInsertComputed(name, () => new wasm.Module(simdKernel(shape)));
   return module;
 }
 

@@ -38,8 +38,9 @@ const modules = new Map<number, object>();
 const kernels = new WeakMap<Arena, SumTiles>();
 
 export function ivfKernel({ arena, codeBytes }: IvfLayout): SumTiles {
-  const kernel = kernels.get(arena) ?? (arena.memory === null ? scalarSums : simdSums)(arena, codeBytes);
-  kernels.set(arena, kernel);
+  const kernel = kernels.getOrInsertComputed(arena, () =>
+    (arena.memory === null ? scalarSums : simdSums)(arena, codeBytes),
+  );
   return kernel;
 }
 
@@ -60,8 +61,10 @@ function scalarSums(arena: Arena, codeBytes: number): SumTiles {
 }
 
 function simdSums({ memory }: Arena, codeBytes: number): SumTiles {
-  const module = modules.get(codeBytes) ?? new wasm.Module(assemble([sumTiles(codeBytes)]));
-  modules.set(codeBytes, module);
+  const module = modules.getOrInsertComputed(
+    codeBytes,
+    () => new wasm.Module(assemble([sumTiles(codeBytes)])),
+  );
   return new wasm.Instance(module, { env: { memory } }).exports.sumTiles;
 }
 

@@ -26,6 +26,7 @@ const NOTHING: KeyValueIterator = {
   seek: () => {},
   randomKey: () => null,
   close: () => {},
+  [Symbol.dispose]() {},
 };
 const EMPTY_STORE = {
   appliedIndex: 0,

@@ -26,7 +26,10 @@ const PREPARE = {
 } as const;
 
 function newMachine() {
-  const empty = { peek: () => null, iterator: () => ({ nextWithin: () => 'end', records: 0, close() {} }) };
+  const empty = {
+    peek: () => null,
+    iterator: () => ({ nextWithin: () => 'end', records: 0, close() {}, [Symbol.dispose]() {} }),
+  };
   const store = new Draft(empty as never);
   const machine = new StateMachine(store);
   const apply = (write: Write, timeMs = 1) =>

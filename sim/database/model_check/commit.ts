@@ -70,6 +70,7 @@ const NOTHING_STORED = {
     records: 0,
     seek: () => {},
     close: () => {},
+    [Symbol.dispose]: () => {},
   }),
 } as unknown as Cells;
 

@@ -52,8 +52,7 @@ export class LogOrder {
   /** Takes each group's entries in order, and a parent's before its child's. */
   add(group: GroupId, entry: Entry): void {
     const { index } = entry;
-    const log = this.#logs.get(group) ?? newLog(index);
-    this.#logs.set(group, log);
+    const log = this.#logs.getOrInsertComputed(group, () => newLog(index));
     log.lastIndex = index;
     const timed = writeIn(entry);
     if (timed === null) return;
@@ -119,8 +118,11 @@ export class LogOrder {
   }
 
   #transaction(txn: string): Transaction {
-    const found = this.#transactions.get(txn) ?? { commits: [], finishes: [], forgets: [] };
-    this.#transactions.set(txn, found);
+    const found = this.#transactions.getOrInsertComputed(txn, () => ({
+      commits: [],
+      finishes: [],
+      forgets: [],
+    }));
     return found;
   }
 }

@@ -38,24 +38,20 @@ export function walkKeys(batch: EventBatch, walk: Walk): Work<void> {
 
 /** Visits the keys of the shard that the batch selects. */
 export function* forEachKey(batch: EventBatch, walk: KeyWalk, visit: (key: OfKey) => Work<void>): Work<void> {
-  const iterator = walk.store.iterator(walk.range);
-  try {
-    for (;;) {
-      const state = iterator.nextWithin(STEP_RECORDS.value);
-      if (state === 'end') return;
-      if (state === 'more') {
-        yield STEP_RECORDS.value;
-        continue;
-      }
-      const name = new Uint8Array(iterator.key());
-      const key = userKeyOf(name);
-      const cost = 2 * recordCost(name.length, iterator.peek().length);
-      if (batch.selects(key.bucket, key.key) && hasKey(walk.shard, key.key)) yield* visit(key);
-      walk.ordinal++;
-      walk.last = name;
-      yield batch.isFull ? 'wait' : cost;
+  using iterator = walk.store.iterator(walk.range);
+  for (;;) {
+    const state = iterator.nextWithin(STEP_RECORDS.value);
+    if (state === 'end') return;
+    if (state === 'more') {
+      yield STEP_RECORDS.value;
+      continue;
     }
-  } finally {
-    iterator.close();
+    const name = new Uint8Array(iterator.key());
+    const key = userKeyOf(name);
+    const cost = 2 * recordCost(name.length, iterator.peek().length);
+    if (batch.selects(key.bucket, key.key) && hasKey(walk.shard, key.key)) yield* visit(key);
+    walk.ordinal++;
+    walk.last = name;
+    yield batch.isFull ? 'wait' : cost;
   }
 }

@@ -23,23 +23,18 @@ export function* expiredKeys(groups: Iterable<ReplayedGroup>, fromMs: number, to
   if (toMs <= fromMs) return expired;
   for (const { store, machine } of groups) {
     const keyAfter = (wallMs: number) => expiryKey(Math.max(0, fromWallMs(machine.state, wallMs)) + 1, EMPTY);
-    const iterator = store.iterator({ gte: keyAfter(fromMs), lt: keyAfter(toMs) });
-    try {
-      for (let seen = 1; iterator.next(); seen++) {
-        if (seen % KEYS_PER_STEP === 0) yield null;
-        const { key: name, expiresAtMs } = parseExpiryKey(iterator.key().slice());
-        if (!isUserKey(name)) continue;
-        const { bucket, key } = userKeyOf(name);
-        const isLive = (machine.shard === null || hasKey(machine.shard, key)) && machine.has(bucket, key);
-        const record = isLive ? store.peek(name) : null;
-        const stored = record === null ? null : decodeStored(record);
-        // The index also has the expiries that keys had before.
-        if (stored?.expiresAtMs === expiresAtMs)
-          expired.keys.set(bucket, (expired.keys.get(bucket) ?? 0) + 1);
-        else if (stored?.tag === TIMED_TAG && memberTimesOf(stored).dueAtMs === expiresAtMs) expired.hashes++;
-      }
-    } finally {
-      iterator.close();
+    using iterator = store.iterator({ gte: keyAfter(fromMs), lt: keyAfter(toMs) });
+    for (let seen = 1; iterator.next(); seen++) {
+      if (seen % KEYS_PER_STEP === 0) yield null;
+      const { key: name, expiresAtMs } = parseExpiryKey(iterator.key().slice());
+      if (!isUserKey(name)) continue;
+      const { bucket, key } = userKeyOf(name);
+      const isLive = (machine.shard === null || hasKey(machine.shard, key)) && machine.has(bucket, key);
+      const record = isLive ? store.peek(name) : null;
+      const stored = record === null ? null : decodeStored(record);
+      // The index also has the expiries that keys had before.
+      if (stored?.expiresAtMs === expiresAtMs) expired.keys.set(bucket, (expired.keys.get(bucket) ?? 0) + 1);
+      else if (stored?.tag === TIMED_TAG && memberTimesOf(stored).dueAtMs === expiresAtMs) expired.hashes++;
     }
   }
   return expired;

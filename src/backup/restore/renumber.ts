@@ -55,22 +55,18 @@ function* applyLog(directory: string, options: RenumberOptions): Steps<void> {
   });
   // Opening the replay empties the log.
   const runs = base.map((group) => entriesAfter(disk, directory, group));
-  const replay = new Replay({ ...options, directory, groups: base.length });
-  try {
-    yield* replay.open(base);
-    for (const run of runs) yield* replay.apply(run, `${directory}/log`);
-    for (const [group, { machine }] of replay.groups) {
-      const first = shardOfGroup(group);
-      if (first !== null && machine.shard?.first !== first) {
-        const write = { type: 'shard-adopt', first } as const;
-        machine.applyWrite(machine.appliedIndex + 1, { timeMs: 0, write }, 'not-wanted');
-      }
+  using replay = new Replay({ ...options, directory, groups: base.length });
+  yield* replay.open(base);
+  for (const run of runs) yield* replay.apply(run, `${directory}/log`);
+  for (const [group, { machine }] of replay.groups) {
+    const first = shardOfGroup(group);
+    if (first !== null && machine.shard?.first !== first) {
+      const write = { type: 'shard-adopt', first } as const;
+      machine.applyWrite(machine.appliedIndex + 1, { timeMs: 0, write }, 'not-wanted');
     }
-    replay.endTransactions();
-    yield* replay.finish('', Math.max(...base.map(({ mark = 0 }) => mark)));
-  } finally {
-    replay.close();
   }
+  replay.endTransactions();
+  yield* replay.finish('', Math.max(...base.map(({ mark = 0 }) => mark)));
 }
 
 function entriesAfter(disk: Disk, directory: string, { shard, index: flushedIndex }: GroupTables): EntryRun {

@@ -273,6 +273,10 @@ export class Replay {
     this.groups.clear();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #fail(error: Error): void {
     this.#failure ??= error;
     for (const end of this.#waits) end(error);

@@ -91,30 +91,26 @@ function* replayOn(
   if (base.groups.length === 0) return { directory, expired: null };
 
   const held = base.groups.map(({ group, index, tables }) => ({ shard: shardOfGroup(group), index, tables }));
-  const replay = new Replay({ ...options, directory, groups: positions.length });
-  try {
-    yield* replay.open(held);
-    let done = 0;
-    for (const part of pathTo(moment.stretch, moment.log.sequence, firstSequence)) {
-      const names = (yield* namesOf(store, part)).map(logName);
-      for (const [name, getting] of store.readAhead(names, LOGS_AHEAD)) {
-        for (const run of (yield* store.read<LogObject>(name, getting)).runs)
-          yield* replay.apply(run, store.addressOf(name));
-        onProgress('replaying', ++done, moment.log.sequence - firstSequence + 1);
-      }
+  using replay = new Replay({ ...options, directory, groups: positions.length });
+  yield* replay.open(held);
+  let done = 0;
+  for (const part of pathTo(moment.stretch, moment.log.sequence, firstSequence)) {
+    const names = (yield* namesOf(store, part)).map(logName);
+    for (const [name, getting] of store.readAhead(names, LOGS_AHEAD)) {
+      for (const run of (yield* store.read<LogObject>(name, getting)).runs)
+        yield* replay.apply(run, store.addressOf(name));
+      onProgress('replaying', ++done, moment.log.sequence - firstSequence + 1);
     }
-    replay.assertAt(positions, store.addressOf(logName(moment.log)));
-    replay.endTransactions();
-    const id = stampText(moment.log);
-    const expired = yield* expiredKeys(replay.groups.values(), moment.log.timeMs, Math.floor(clock.wallMs()));
-    yield* replay.finish(id, mark);
-    const text = `${id} ${originOf(store, moment.log.history, positions)}`;
-    yield* writeFile(disk, `${directory}/${MOMENT_FILE}`, utf8(text));
-    yield* listStore(disk, directory);
-    return { directory, expired };
-  } finally {
-    replay.close();
   }
+  replay.assertAt(positions, store.addressOf(logName(moment.log)));
+  replay.endTransactions();
+  const id = stampText(moment.log);
+  const expired = yield* expiredKeys(replay.groups.values(), moment.log.timeMs, Math.floor(clock.wallMs()));
+  yield* replay.finish(id, mark);
+  const text = `${id} ${originOf(store, moment.log.history, positions)}`;
+  yield* writeFile(disk, `${directory}/${MOMENT_FILE}`, utf8(text));
+  yield* listStore(disk, directory);
+  return { directory, expired };
 }
 
 function* download(files: readonly BaseFile[], directory: string, options: DownloadOptions): Steps<void> {

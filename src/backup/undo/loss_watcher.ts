@@ -352,29 +352,25 @@ export class LossWatcher implements ReplayWatcher {
     const { scope, lost } = this.#options;
     const { keys, view } = before;
     for (const prefix of scope.hasBucket(bucket) ? scope.prefixes : []) {
-      const iterator = view.iterator(prefixRange(bucket, prefix));
-      try {
-        for (
-          let next = iterator.nextWithin(SKIPPED_MAX);
-          next !== 'end';
-          next = iterator.nextWithin(SKIPPED_MAX)
-        ) {
-          if (next === 'key') {
-            const key = slabCopy(keyInStoreKey(iterator.key()));
-            const last = hasKey(keys.state.shard, key) ? keys.live(bucket, iterator.peek()) : null;
-            const found = last && now?.find(bucket, key);
-            if (last !== null && found?.revision !== last.revision) {
-              const earlier = lost.get({ bucket, key });
-              const fate = found ? 'touched' : 'lost';
-              // Without a drop, a key that was made again is no more lost than any other that has changed.
-              if (now !== null || earlier === null)
-                yield* this.#onDeleted(keys, { bucket, key }, last, { fate, cause: 'drop', earlier });
-            }
+      using iterator = view.iterator(prefixRange(bucket, prefix));
+      for (
+        let next = iterator.nextWithin(SKIPPED_MAX);
+        next !== 'end';
+        next = iterator.nextWithin(SKIPPED_MAX)
+      ) {
+        if (next === 'key') {
+          const key = slabCopy(keyInStoreKey(iterator.key()));
+          const last = hasKey(keys.state.shard, key) ? keys.live(bucket, iterator.peek()) : null;
+          const found = last && now?.find(bucket, key);
+          if (last !== null && found?.revision !== last.revision) {
+            const earlier = lost.get({ bucket, key });
+            const fate = found ? 'touched' : 'lost';
+            // Without a drop, a key that was made again is no more lost than any other that has changed.
+            if (now !== null || earlier === null)
+              yield* this.#onDeleted(keys, { bucket, key }, last, { fate, cause: 'drop', earlier });
           }
-          yield next === 'key' ? 2 : SKIPPED_MAX;
         }
-      } finally {
-        iterator.close();
+        yield next === 'key' ? 2 : SKIPPED_MAX;
       }
     }
   }

@@ -167,19 +167,15 @@ export class LostKeys {
   pageAfter(last: OfKey | null, onlyBucket: string | null = null): Loss[] {
     const range = onlyBucket === null ? userRange : bucketRange(onlyBucket);
     const gte = last === null ? range.gte : keyAfter(storeKey(last.bucket, last.key));
-    const iterator = this.#store.iterator({ gte, lt: range.lt });
+    using iterator = this.#store.iterator({ gte, lt: range.lt });
     const page: Loss[] = [];
-    try {
-      while (page.length < PAGE_KEYS.value && iterator.next()) {
-        const name = iterator.key();
-        const { bucket } = page.at(0) ?? bucketOf(name);
-        if (!isInBucket(name, bucketPrefix(bucket))) break;
-        page.push(decodeLoss({ bucket, key: slabCopy(keyInStoreKey(name)) }, iterator.value()));
-      }
-      return page;
-    } finally {
-      iterator.close();
+    while (page.length < PAGE_KEYS.value && iterator.next()) {
+      const name = iterator.key();
+      const { bucket } = page.at(0) ?? bucketOf(name);
+      if (!isInBucket(name, bucketPrefix(bucket))) break;
+      page.push(decodeLoss({ bucket, key: slabCopy(keyInStoreKey(name)) }, iterator.value()));
     }
+    return page;
   }
 
   /** The commands that build the value under the name `key`. */

@@ -3,8 +3,8 @@
 export const FLOAT_TYPES = ['BF16', 'FP16', 'FP32', 'FP64'] as const;
 export type FloatType = (typeof FLOAT_TYPES)[number];
 
-/** The bits of the fraction, and the highest exponent. */
-const HALVES = { BF16: [7, 127], FP16: [10, 15] } as const;
+/** The bits of its fraction, and its highest exponent. */
+const BF16 = { bits: 7, highest: 127 };
 const DOUBLE_BIAS = 1023;
 const DOUBLE_FRACTION_BITS = 52;
 const scratch = new DataView(new ArrayBuffer(8));
@@ -13,7 +13,8 @@ const scratch = new DataView(new ArrayBuffer(8));
 export function roundTo(type: FloatType, value: number): number {
   if (type === 'FP64') return value;
   if (type === 'FP32') return Math.fround(value);
-  const [bits, highest] = HALVES[type];
+  if (type === 'FP16') return Math.f16round(value);
+  const { bits, highest } = BF16;
   const exponent = Math.min(Math.max(exponentOf(value), 1 - highest), highest);
   // The sum has no room for the bits that the type lacks.
   const large = powerOfTwo(exponent - bits + DOUBLE_FRACTION_BITS);
@@ -22,12 +23,10 @@ export function roundTo(type: FloatType, value: number): number {
 }
 
 /** NaN for the infinities too. */
-export function decodeHalf(type: keyof typeof HALVES, word: number): number {
-  const [bits, highest] = HALVES[type];
-  const [biased, fraction] = [(word & 0x7fff) >> bits, word & ((1 << bits) - 1)];
-  if (biased > 2 * highest) return Number.NaN;
-  const size = (biased === 0 ? 2 * fraction : (1 << bits) + fraction) * powerOfTwo(biased - highest - bits);
-  return word & 0x8000 ? -size : size;
+export function decodeHalf(type: 'BF16' | 'FP16', word: number): number {
+  scratch.setUint32(0, word << 16);
+  const value = type === 'FP16' ? scratch.getFloat16(0) : scratch.getFloat32(0);
+  return Number.isFinite(value) ? value : Number.NaN;
 }
 
 /** A short text that gives this finite value of the type again. It never looks like an integer. */

@@ -88,23 +88,19 @@ function expiredRecords({ store, state }: ScanContext, bucket: string, count: Re
     bucketPrefix(bucket),
     new Map<string, Tally>(),
   ];
-  const entries = store.iterator({
+  using entries = store.iterator({
     gte: expiryKey(state.nextDueMs, EMPTY),
     lt: expiryKey(untilMs + 1, EMPTY),
   });
-  try {
-    while (entries.records < EXAMINED_MAX.value) {
-      const next = entries.nextWithin(EXAMINED_MAX.value - entries.records);
-      if (next !== 'key') return next === 'end' ? [...expired.values()].reduce(plus, NO_KEYS) : null;
-      const { key } = parseExpiryKey(entries.key());
-      const record = isInBucket(key, prefix) ? store.peek(key) : null;
-      if (record !== null && keys.live(bucket, record) === null)
-        expired.set(nameOf(key), count.tallyOf(record));
-    }
-    return null;
-  } finally {
-    entries.close();
+  while (entries.records < EXAMINED_MAX.value) {
+    const next = entries.nextWithin(EXAMINED_MAX.value - entries.records);
+    if (next !== 'key') return next === 'end' ? [...expired.values()].reduce(plus, NO_KEYS) : null;
+    const { key } = parseExpiryKey(entries.key());
+    const record = isInBucket(key, prefix) ? store.peek(key) : null;
+    if (record !== null && keys.live(bucket, record) === null)
+      expired.set(nameOf(key), count.tallyOf(record));
   }
+  return null;
 }
 
 class Count implements KeyCollector {

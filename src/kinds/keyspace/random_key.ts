@@ -48,13 +48,9 @@ function drawStart(
   { bucket, visible }: Omit<RequestOf<'random-key'>, 'seed'>,
   random: number,
 ): Uint8Array {
-  const iterator = store.iterator(prefixRange(bucket, new Visibility(visible).narrow(EMPTY)));
-  try {
-    const key = iterator.randomKey(random);
-    return key === null ? EMPTY : keyInStoreKey(key);
-  } finally {
-    iterator.close();
-  }
+  using iterator = store.iterator(prefixRange(bucket, new Visibility(visible).narrow(EMPTY)));
+  const key = iterator.randomKey(random);
+  return key === null ? EMPTY : keyInStoreKey(key);
 }
 
 function keysIn(page: Result): readonly Result[] {

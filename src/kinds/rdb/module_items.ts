@@ -7,9 +7,9 @@ import { MORE, RdbError, type RdbInput, type Reading } from './rdb_input.ts';
 
 export const Tag = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4, string: 5 } as const;
 
-/** The characters are those of base64url, which 'base64' decodes too. A browser's Buffer knows only that name. */
 export function moduleId(name: string, version: bigint): bigint {
-  return Buffer.from(`${name}AA`, 'base64').readBigUInt64BE() | version;
+  const bytes = Uint8Array.fromBase64(`${name}AA`, { alphabet: 'base64url' });
+  return new DataView(bytes.buffer).getBigUint64(0) | version;
 }
 
 export function* unsigned(input: RdbInput): Reading<bigint> {

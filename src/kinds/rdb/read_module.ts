@@ -41,11 +41,10 @@ export function* readModuleValue(
   yield* skipModuleItems(input);
 }
 
-/** The characters are those of base64url. */
 export function moduleName(id: bigint): string {
   const bytes = Buffer.alloc(8);
   bytes.writeBigUInt64BE(id);
-  return bytes.toString('base64').slice(0, 9).replaceAll('+', '-').replaceAll('/', '_');
+  return bytes.toBase64({ alphabet: 'base64url' }).slice(0, 9);
 }
 
 /** Returns the number of items. */

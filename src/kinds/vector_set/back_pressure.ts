@@ -103,8 +103,7 @@ export class BackPressure {
       const id = this.#isReady() ? this.#heldUpBy(requests.flatMap(writtenKeysOf)) : null;
       if (id === null) return done(outcome);
       rarely('an answer waits for a vector index');
-      const queue = this.#waiters.get(id) ?? new Queue<Waiter>();
-      this.#waiters.set(id, queue);
+      const queue = this.#waiters.getOrInsertComputed(id, () => new Queue<Waiter>());
       queue.push({ untilMs, answer: () => done(outcome) });
       this.#timer ??= this.#clock.after(POLL_MS, this.#poll);
     };

@@ -106,15 +106,11 @@ function* namesIn({ before, after, touched }: Comparison): Generator<Uint8Array 
     }
     return;
   }
-  const iterator = keys.cells.iterator(nameRange(found.collection, EMPTY, null));
-  try {
-    for (;;) {
-      const state = iterator.nextWithin(STEP_RECORDS);
-      if (state === 'end') return;
-      yield state === 'key' ? new Uint8Array(nameIn(iterator.key())) : STEP_RECORDS;
-    }
-  } finally {
-    iterator.close();
+  using iterator = keys.cells.iterator(nameRange(found.collection, EMPTY, null));
+  for (;;) {
+    const state = iterator.nextWithin(STEP_RECORDS);
+    if (state === 'end') return;
+    yield state === 'key' ? new Uint8Array(nameIn(iterator.key())) : STEP_RECORDS;
   }
 }
 

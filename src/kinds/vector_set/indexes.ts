@@ -301,8 +301,7 @@ export class VectorIndexes {
       if (this.#withFile.delete(id)) removeIfPossible(disk, this.#host.pathOf(id));
       return [];
     }
-    const all = this.#generations.get(id) ?? [];
-    this.#generations.set(id, all);
+    const all = this.#generations.getOrInsert(id, []);
     for (const { history } of all) history.collection = collection;
     if (all.length === 0 || all[0].history.isSuperseded) {
       if (all.length === 2) all.shift()?.close();

@@ -50,8 +50,10 @@ export class SkippedKeys {
   }
 
   add({ index, key, problem, why }: SkippedKey): void {
-    const both = this.#byCollection.get(index.id) ?? { malformed: noneYet(), absent: noneYet() };
-    this.#byCollection.set(index.id, both);
+    const both = this.#byCollection.getOrInsertComputed(index.id, () => ({
+      malformed: noneYet(),
+      absent: noneYet(),
+    }));
     for (const each of Object.values(both)) each.keys = each.keys.filter((other) => !equalBytes(other, key));
     const recent = both[problem];
     recent.keys = [new Uint8Array(key), ...recent.keys].slice(0, KEYS_PER_PROBLEM);

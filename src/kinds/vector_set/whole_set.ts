@@ -92,24 +92,20 @@ function* eachElement(
   visit: (record: Uint8Array) => boolean,
 ): Work<void> {
   if (keys.cells.prepareIterator !== undefined) yield* keys.cells.prepareIterator();
-  const iterator = keys.cells.iterator(liveRange(id, 0));
-  try {
-    for (let next = stride; ;) {
-      const state = iterator.nextWithin(STEP_RECORDS.value);
-      if (state === 'end') return;
-      let bytes = 0;
-      if (state === 'key') {
-        const record = iterator.value();
-        bytes = record.length;
-        keys.touchedBytes += bytes;
-        if (!visit(record)) return;
-        next += stride;
-        if (next > lastNumberOf(iterator.key()) + 1) iterator.seek(liveKey(id, next));
-      }
-      yield STEP_RECORDS.value + recordCost(0, 2 * bytes);
+  using iterator = keys.cells.iterator(liveRange(id, 0));
+  for (let next = stride; ;) {
+    const state = iterator.nextWithin(STEP_RECORDS.value);
+    if (state === 'end') return;
+    let bytes = 0;
+    if (state === 'key') {
+      const record = iterator.value();
+      bytes = record.length;
+      keys.touchedBytes += bytes;
+      if (!visit(record)) return;
+      next += stride;
+      if (next > lastNumberOf(iterator.key()) + 1) iterator.seek(liveKey(id, next));
     }
-  } finally {
-    iterator.close();
+    yield STEP_RECORDS.value + recordCost(0, 2 * bytes);
   }
 }
 

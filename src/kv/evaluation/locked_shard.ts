@@ -218,14 +218,10 @@ export class LockedShard {
 function* keysDueIn(store: StoreView, fromMs: number, throughMs: number): Work<Uint8Array[]> {
   const keys: Uint8Array[] = [];
   const none = new Uint8Array(0);
-  const entries = store.iterator({ gte: expiryKey(fromMs, none), lt: expiryKey(throughMs + 1, none) });
-  try {
-    while (entries.next()) {
-      keys.push(parseExpiryKey(entries.key()).key.slice());
-      yield recordCost(0, 0);
-    }
-    return keys;
-  } finally {
-    entries.close();
+  using entries = store.iterator({ gte: expiryKey(fromMs, none), lt: expiryKey(throughMs + 1, none) });
+  while (entries.next()) {
+    keys.push(parseExpiryKey(entries.key()).key.slice());
+    yield recordCost(0, 0);
   }
+  return keys;
 }

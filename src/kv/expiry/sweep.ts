@@ -266,10 +266,6 @@ function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
 }
 
 export function firstExpiry(store: KeyValueStore): number {
-  const iterator = store.iterator(expiryRange);
-  try {
-    return iterator.next() ? timeOfExpiryKey(iterator.key()) : Number.POSITIVE_INFINITY;
-  } finally {
-    iterator.close();
-  }
+  using iterator = store.iterator(expiryRange);
+  return iterator.next() ? timeOfExpiryKey(iterator.key()) : Number.POSITIVE_INFINITY;
 }

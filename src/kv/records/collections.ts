@@ -174,12 +174,8 @@ export function* recordsIn(
   store: KeyValueStore,
   range: Parameters<KeyValueStore['iterator']>[0],
 ): Generator<[key: Uint8Array, value: Uint8Array]> {
-  const iterator = store.iterator(range);
-  try {
-    while (iterator.next()) yield [new Uint8Array(iterator.key()), new Uint8Array(iterator.value())];
-  } finally {
-    iterator.close();
-  }
+  using iterator = store.iterator(range);
+  while (iterator.next()) yield [new Uint8Array(iterator.key()), new Uint8Array(iterator.value())];
 }
 
 /** The lowest key above this one. */

@@ -64,7 +64,7 @@ export interface KeyRange {
 
 export type IteratorRange = KeyRange & { readonly reverse?: boolean };
 
-export interface KeyValueIterator {
+export interface KeyValueIterator extends Disposable {
   next(): boolean;
   /** Like `next`, but examines at most `records` records, tombstones included. After `more`, call it again. */
   nextWithin(records: number): 'key' | 'end' | 'more';

@@ -125,18 +125,14 @@ export class Reading implements Holder {
 
   /** Visits the records of a range. `visit` may return a generator if it needs to pause. */
   *each(range: KeyRange, visit: (at: KeyValueIterator) => 'more' | 'end' | Steps<unknown>): Steps<void> {
-    const iterator = this.view.iterator(range);
-    try {
-      for (;;) {
-        const before = iterator.records;
-        const next = iterator.nextWithin(SKIPPED_AT_ONCE.value);
-        const visited = next === 'key' ? visit(iterator) : next;
-        if (visited === 'end') return;
-        if (visited !== 'more') yield* visited;
-        if (this.spend(RECORD_WORK * (iterator.records - before))) yield;
-      }
-    } finally {
-      iterator.close();
+    using iterator = this.view.iterator(range);
+    for (;;) {
+      const before = iterator.records;
+      const next = iterator.nextWithin(SKIPPED_AT_ONCE.value);
+      const visited = next === 'key' ? visit(iterator) : next;
+      if (visited === 'end') return;
+      if (visited !== 'more') yield* visited;
+      if (this.spend(RECORD_WORK * (iterator.records - before))) yield;
     }
   }
 }

@@ -108,16 +108,12 @@ function mayHaveExpiredIn(
   fromMs: number,
   toMs: number,
 ): boolean {
-  const entries = cells.iterator({ gte: expiryKey(fromMs, EMPTY), lt: expiryKey(toMs + 1, EMPTY) });
-  try {
-    while (entries.records < EXAMINED_MAX) {
-      const next = entries.nextWithin(EXAMINED_MAX - entries.records);
-      if (next !== 'key') return next !== 'end';
-      const { key } = parseExpiryKey(entries.key());
-      if (compareBytes(key, gte) >= 0 && compareBytes(key, lt) < 0) return true;
-    }
-    return true;
-  } finally {
-    entries.close();
+  using entries = cells.iterator({ gte: expiryKey(fromMs, EMPTY), lt: expiryKey(toMs + 1, EMPTY) });
+  while (entries.records < EXAMINED_MAX) {
+    const next = entries.nextWithin(EXAMINED_MAX - entries.records);
+    if (next !== 'key') return next !== 'end';
+    const { key } = parseExpiryKey(entries.key());
+    if (compareBytes(key, gte) >= 0 && compareBytes(key, lt) < 0) return true;
   }
+  return true;
 }

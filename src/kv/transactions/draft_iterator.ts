@@ -104,6 +104,10 @@ export class DraftIterator implements KeyValueIterator {
     this.#base.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #takeBase(): 'key' | 'more' {
     this.#baseState = 'more';
     this.#change = null;

@@ -59,6 +59,10 @@ export class PromotionLink {
     this.#link.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   *#send<Value>(pipeline: Pipeline, forMs: number, take: (reply: ClientReply) => Value): Steps<Value> {
     const { clock } = this.#seams;
     const endMs = clock.monotonicMs() + forMs;

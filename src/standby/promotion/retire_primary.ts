@@ -30,32 +30,28 @@ export function* retirePrimary(
   options: PromoteOptions,
 ): Steps<void> {
   const { waitMs, onProgress } = options;
-  const link = new PromotionLink(addresses, options, REACH_MS);
+  using link = new PromotionLink(addresses, options, REACH_MS);
+  const { retirement } = yield* primaryState(link, nodes[0].state);
+  const replaces = retirement !== null && !isInFavourOf(retirement, heir.ids);
+  if (replaces) yield* assertGone(retirement, options);
+  // An earlier run may have stopped them, when only a node that is gone had the last writes.
+  yield* inParallel(options, nodes, (node) => node.link.ask({ type: 'resume' }, waitMs));
+  if (retirement === null) yield* awaitNear(link, nodes, options);
+  onProgress('retiring the primary');
   try {
-    const { retirement } = yield* primaryState(link, nodes[0].state);
-    const replaces = retirement !== null && !isInFavourOf(retirement, heir.ids);
-    if (replaces) yield* assertGone(retirement, options);
-    // An earlier run may have stopped them, when only a node that is gone had the last writes.
-    yield* inParallel(options, nodes, (node) => node.link.ask({ type: 'resume' }, waitMs));
-    if (retirement === null) yield* awaitNear(link, nodes, options);
-    onProgress('retiring the primary');
-    try {
-      yield* link.ask({ type: 'retire', ...heir, isServing: false, replaces }, waitMs);
-    } catch (error) {
-      if (!isRetryable(error)) throw error;
-      throw refused(`${toError(error).message}. A part of the primary may have retired: repeat the command`);
-    }
-    onProgress("waiting for the primary's last writes");
-    const hasAll = (all: readonly StandbyState[]): boolean =>
-      all.some((one) => isInFavourOf(one.retirement, heir.ids));
-    const states = yield* poll(nodes, options, waitMs, hasAll);
-    if (!hasAll(states))
-      throw refused(
-        `the primary has retired, but the standby lacks its last writes${causeIn(states)}: repeat the command`,
-      );
-  } finally {
-    link.close();
+    yield* link.ask({ type: 'retire', ...heir, isServing: false, replaces }, waitMs);
+  } catch (error) {
+    if (!isRetryable(error)) throw error;
+    throw refused(`${toError(error).message}. A part of the primary may have retired: repeat the command`);
   }
+  onProgress("waiting for the primary's last writes");
+  const hasAll = (all: readonly StandbyState[]): boolean =>
+    all.some((one) => isInFavourOf(one.retirement, heir.ids));
+  const states = yield* poll(nodes, options, waitMs, hasAll);
+  if (!hasAll(states))
+    throw refused(
+      `the primary has retired, but the standby lacks its last writes${causeIn(states)}: repeat the command`,
+    );
 }
 
 /**

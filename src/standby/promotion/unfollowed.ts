@@ -74,37 +74,33 @@ export function* listUnfollowed(options: UnfollowedOptions): Steps<Slots[]> {
   const state = yield* link.ask({ type: 'state' }, WAIT_MS);
   const promotion = state.role === 'primary' ? state.promotion : null;
   if (promotion === null) throw new EnvelopeError('USAGE', `${link.name} is no node of a promoted cluster`);
-  const replay = new Replay({
+  using replay = new Replay({
     ...options,
     directory: `${scratch}/stores`,
     groups: promotion.plan.positions.length,
   });
-  try {
-    yield* recover(replay, options);
-    const first = replay.groups.get(GROUP);
-    const system = (name: string) => {
-      const record = first?.store.get(storeKey(SYSTEM_BUCKET, utf8(name)));
-      return record ? decodeStored(record) : null;
-    };
-    const history = system(HISTORY_KEY);
-    if (history === null || !promotion.plan.history.startsWith(fromUtf8(history.value)))
-      throw new EnvelopeError('USAGE', `${link.name} was not promoted from the cluster of ${directory}`);
-    // It refused all writes before the last moment.
-    if (promotion.plan.retired !== null) return [];
-    for (const name of SETTINGS)
-      if ((system(name)?.revision ?? 0) > promotion.plan.positions[0].index)
-        yield* options.onFound({ change: 'setting', name });
-    const held = heldIn(replay);
-    yield* listWritten(held, promotion, options);
-    yield* listDeleted(held, promotion, options);
-    const whole = held.filter(({ machine }) => machine.state.retirement !== undefined);
-    const ends = [0, ...whole.map(({ end }) => end)];
-    return ends
-      .map((end, at) => ({ first: end, end: whole[at]?.first ?? SLOTS }))
-      .filter(({ first, end }) => first < end);
-  } finally {
-    replay.close();
-  }
+  yield* recover(replay, options);
+  const first = replay.groups.get(GROUP);
+  const system = (name: string) => {
+    const record = first?.store.get(storeKey(SYSTEM_BUCKET, utf8(name)));
+    return record ? decodeStored(record) : null;
+  };
+  const history = system(HISTORY_KEY);
+  if (history === null || !promotion.plan.history.startsWith(fromUtf8(history.value)))
+    throw new EnvelopeError('USAGE', `${link.name} was not promoted from the cluster of ${directory}`);
+  // It refused all writes before the last moment.
+  if (promotion.plan.retired !== null) return [];
+  for (const name of SETTINGS)
+    if ((system(name)?.revision ?? 0) > promotion.plan.positions[0].index)
+      yield* options.onFound({ change: 'setting', name });
+  const held = heldIn(replay);
+  yield* listWritten(held, promotion, options);
+  yield* listDeleted(held, promotion, options);
+  const whole = held.filter(({ machine }) => machine.state.retirement !== undefined);
+  const ends = [0, ...whole.map(({ end }) => end)];
+  return ends
+    .map((end, at) => ({ first: end, end: whole[at]?.first ?? SLOTS }))
+    .filter(({ first, end }) => first < end);
 }
 
 /** Applies the node's whole log, whose last entries may never have been acknowledged. */
@@ -172,27 +168,23 @@ function positionOf({ plan }: Promotion, key: Uint8Array): GroupIndex {
 function* listWritten(held: readonly Held[], promotion: Promotion, options: UnfollowedOptions): Steps<void> {
   let count = 0;
   for (const replica of held) {
-    const iterator = replica.store.iterator(userRange);
-    try {
-      while (iterator.next()) {
-        const { bucket, key } = userKeyOf(iterator.key().slice());
-        const isOwn = bucket !== SYSTEM_BUCKET && hasKey(replica, key);
-        const revision = (isOwn && replica.keys.live(bucket, iterator.peek())?.revision) || 0;
-        const { group, index } = positionOf(promotion, key);
-        // A transaction's writes have the revision at which it locked their keys.
-        if (
-          revision > index ||
-          promotion.aborted.some((one) => one.group === group && one.index === revision)
-        ) {
-          yield* options.onFound({ change: 'written', bucket, key });
-          if (options.values) yield* exportKey(replica.keys, bucket, toBuffer(key), options.values);
-        }
-        if (++count % KEYS_PER_STEP > 0) continue;
-        options.onProgress(`reading the node's keys: ${count}`);
-        yield null;
+    using iterator = replica.store.iterator(userRange);
+    while (iterator.next()) {
+      const { bucket, key } = userKeyOf(iterator.key().slice());
+      const isOwn = bucket !== SYSTEM_BUCKET && hasKey(replica, key);
+      const revision = (isOwn && replica.keys.live(bucket, iterator.peek())?.revision) || 0;
+      const { group, index } = positionOf(promotion, key);
+      // A transaction's writes have the revision at which it locked their keys.
+      if (
+        revision > index ||
+        promotion.aborted.some((one) => one.group === group && one.index === revision)
+      ) {
+        yield* options.onFound({ change: 'written', bucket, key });
+        if (options.values) yield* exportKey(replica.keys, bucket, toBuffer(key), options.values);
       }
-    } finally {
-      iterator.close();
+      if (++count % KEYS_PER_STEP > 0) continue;
+      options.onProgress(`reading the node's keys: ${count}`);
+      yield null;
     }
   }
 }

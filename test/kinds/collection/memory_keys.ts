@@ -32,6 +32,7 @@ export function memoryKeys() {
         key: () => inRange[at].key,
         value: () => inRange[at].value,
         close: () => {},
+        [Symbol.dispose]: () => {},
       };
       return partial as KeyValueIterator;
     },

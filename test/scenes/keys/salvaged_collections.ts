@@ -53,6 +53,7 @@ const NO_RECORDS: Cells = {
     seek() {},
     randomKey: () => null,
     close() {},
+    [Symbol.dispose]() {},
   }),
 };
 

@@ -130,14 +130,10 @@ export function* scanShard(
   else {
     const name = 'options' in parsed ? parsed.options.selection.index : parsed.index;
     const index = findIndex(catalogue, read.bucket, name) ?? refuseUnknownIndex(parsed, name);
-    const view = new IndexView(reading, index, read.visible);
+    using view = new IndexView(reading, index, read.visible);
     const timeoutMs = 'options' in parsed ? parsed.options.selection.timeoutMs : TIMEOUT_MS_MAX;
-    try {
-      const [found, workMs] = yield* withinTime(reading, timeoutMs, partOf(view, parsed, read));
-      part = parsed.is === 'hybrid' ? [...listIn(found), workMs] : found;
-    } finally {
-      view.close();
-    }
+    const [found, workMs] = yield* withinTime(reading, timeoutMs, partOf(view, parsed, read));
+    part = parsed.is === 'hybrid' ? [...listIn(found), workMs] : found;
   }
   // Without shards, a search has cut its page already.
   const isJoined = shard === null && parsed.is !== 'search';

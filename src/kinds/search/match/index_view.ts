@@ -161,6 +161,10 @@ export class IndexView {
   close(): void {
     for (const iterator of this.#iterators) iterator.close();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 
 function showsAllOf(pattern: Uint8Array, prefix: Uint8Array): boolean {

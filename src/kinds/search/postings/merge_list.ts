@@ -37,27 +37,23 @@ export function mergeList(
 function* mergeBlocks(records: Records, list: ByteText, sealedId: number, changes: Changes): Work<void> {
   const prefix = blockPrefix(list);
   const keyOf = (id: number): Uint8Array => records.key(prefix + idText(id));
-  const blocks = records.cells.iterator({ gte: keyOf(changes.ids[0]), lt: keyOf(sealedId + 1) });
-  try {
-    for (let first = 0; changes.ids[first] <= sealedId;) {
-      const id = changes.ids[first];
-      let hasBlock = blocks.next();
-      for (let passed = 1; hasBlock && lastIdIn(blocks.key()) < id; passed++) {
-        if (passed === PASSED_BLOCKS_MAX) blocks.seek(keyOf(id));
-        hasBlock = blocks.next();
-      }
-      // An emptied block is deleted, so the last ids below `sealedId` may have none.
-      const bound = hasBlock ? lastIdIn(blocks.key()) : sealedId;
-      const end = changes.after(bound);
-      const merged = changes.applyTo(hasBlock ? blocks.value() : EMPTY, list, first, end);
-      const { postings } = sealBlocks(records, list, merged, 2 * BLOCK_BYTES.value);
-      if (postings.length > 0) records.put(prefix + idText(bound), postings);
-      else if (hasBlock && changes.lastId !== bound) records.delete(prefix + idText(bound));
-      first = end;
-      yield BLOCK_COST + recordCost(0, 4 * merged.length);
+  using blocks = records.cells.iterator({ gte: keyOf(changes.ids[0]), lt: keyOf(sealedId + 1) });
+  for (let first = 0; changes.ids[first] <= sealedId;) {
+    const id = changes.ids[first];
+    let hasBlock = blocks.next();
+    for (let passed = 1; hasBlock && lastIdIn(blocks.key()) < id; passed++) {
+      if (passed === PASSED_BLOCKS_MAX) blocks.seek(keyOf(id));
+      hasBlock = blocks.next();
     }
-  } finally {
-    blocks.close();
+    // An emptied block is deleted, so the last ids below `sealedId` may have none.
+    const bound = hasBlock ? lastIdIn(blocks.key()) : sealedId;
+    const end = changes.after(bound);
+    const merged = changes.applyTo(hasBlock ? blocks.value() : EMPTY, list, first, end);
+    const { postings } = sealBlocks(records, list, merged, 2 * BLOCK_BYTES.value);
+    if (postings.length > 0) records.put(prefix + idText(bound), postings);
+    else if (hasBlock && changes.lastId !== bound) records.delete(prefix + idText(bound));
+    first = end;
+    yield BLOCK_COST + recordCost(0, 4 * merged.length);
   }
 }
 

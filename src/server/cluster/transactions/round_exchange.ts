@@ -76,8 +76,7 @@ export class RoundExchange {
     // The first id is random, so that no answer to an earlier process of this node fits.
     this.#lastId ||= options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);
     const [id, nowMs] = [++this.#lastId, this.#nowMs];
-    const digests = this.#sentDigests.get(peer) ?? new WeakMap();
-    this.#sentDigests.set(peer, digests);
+    const digests = this.#sentDigests.getOrInsertComputed(peer, () => new WeakMap());
     const shortened = mapScripts(requests, (script) => {
       const digest = digests.get(script.source);
       if (digest !== undefined) return { sourceAt: 0, ...script, source: digest };

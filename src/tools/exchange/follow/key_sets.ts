@@ -79,8 +79,7 @@ export class KeySets {
 
   #spill(): void {
     for (const [database, names] of this.#names) {
-      const spool = this.#spilled.get(database) ?? new Spool({ memoryBytes: 0 });
-      this.#spilled.set(database, spool);
+      const spool = this.#spilled.getOrInsertComputed(database, () => new Spool({ memoryBytes: 0 }));
       spool.push(Buffer.from(`${[...names].join('\n')}\n`, 'latin1'));
     }
     this.#names.clear();

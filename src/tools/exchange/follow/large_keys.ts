@@ -114,8 +114,10 @@ export class LargeKeys {
   /** Null if it cannot be compared in parts. */
   async #compareKey(visit: LargeVisit, key: Buffer, shape: Shape): Promise<boolean | null> {
     const id = idOf(visit.database, key);
-    const large = this.#keys.get(id) ?? new LargeKey(Buffer.from(key), shape.type, this.#following);
-    this.#keys.set(id, large);
+    const large = this.#keys.getOrInsertComputed(
+      id,
+      () => new LargeKey(Buffer.from(key), shape.type, this.#following),
+    );
     this.#dueBytes -= large.dueBytes;
     large.dueBytes = 0;
     try {

@@ -96,8 +96,7 @@ function clusterOf(reply: ClientReply, place: RedisPlace): Topology {
   const seeds = new Map<string, Address>();
   for (const { range, nodes } of ranges) {
     const name = JSON.stringify(nodes[0]);
-    const master = masters.get(name) ?? { address: nodes[0], slots: [] };
-    masters.set(name, master);
+    const master = masters.getOrInsertComputed(name, () => ({ address: nodes[0], slots: [] }));
     master.slots.push(range);
     for (const node of nodes) seeds.set(JSON.stringify(node), node);
   }

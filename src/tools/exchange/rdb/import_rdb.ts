@@ -43,8 +43,11 @@ export async function importRdb(
       skipped.add(number);
       return null;
     }
-    const database = databases.get(number) ?? { number, bucket: bucket ?? bucketOfDatabase(number), keys: 0 };
-    databases.set(number, database);
+    const database = databases.getOrInsertComputed(number, () => ({
+      number,
+      bucket: bucket ?? bucketOfDatabase(number),
+      keys: 0,
+    }));
     database.keys++;
     return database;
   }
