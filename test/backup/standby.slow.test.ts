@@ -398,10 +398,13 @@ describe('a standby', () => {
       const standby = new StandbyRig(rig, 3);
       standby.mayJoin = mayJoin;
       const [, , last] = standby.startAll().catchUp().machines;
-      standby.crash(last);
+      // An earlier run of the tool has stopped it.
+      standby.run((options) =>
+        new PromotionLink([addressOf(last.host)], options, 1000).ask({ type: 'hold' }, 0),
+      );
       standby.promote({ without: [addressOf(last.host)] });
-      standby.start(last);
       rig.run(8000);
+      expect(standby.client().fields('INFO replication').follower_1 === undefined).toBe(mayJoin);
       expect([last.events.includes('standby-joins'), last.node === null]).toEqual([mayJoin, mayJoin]);
       expect(last.disk.files().some((path) => path.includes('/standby/'))).toBe(!mayJoin);
     },

@@ -476,12 +476,13 @@ describe('a lost primary that returns', () => {
     rig.run(2000);
     expect([lineageOf(rig.shardsOf(1)).standbys, lineageOf(shards).standbys]).toEqual([
       ['standby1:9000'],
-      undefined,
+      [],
     ]);
     standby.promote();
     rig.run(10_000);
     expect(ask(`INCR ${A}`)).toMatch(/in favour of its standby$/);
-    expect(lineageOf(shards).standbys).toBeUndefined();
+    // By its history, clients of the successor know that they must not use it.
+    expect(lineageOf(shards)).toMatchObject({ history: lineageOf(rig.shardsOf(1)).history, standbys: [] });
     expect(ask('BACKUP FORGET standby1')).toBe('OK');
     rig.run(1000);
     expect(ask(`INCR ${A}`)).toBe(1);

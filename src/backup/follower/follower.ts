@@ -395,15 +395,17 @@ export class Follower {
     const isIdle = (): boolean => currentAtMs() >= (copy.moment?.timeMs ?? 0) + IDLE_STEP_MS;
     const hasNews = (): boolean =>
       this.#isClosed ||
-      isEnded() ||
       copy.hasStoredMoments ||
       isIdle() ||
       copy.log.trouble !== null ||
       Boolean(this.#fetcher?.lasting) ||
       (Boolean(this.#fetcher?.gap) && copy.log.durableMomentIndex === copy.log.last.index);
     const deadlineMs = clock.monotonicMs() + waitMs;
-    while (!(yield* this.#waits.until(hasNews, Math.min(SPACE_CHECK_MS, deadlineMs - clock.monotonicMs()))))
-      if (clock.monotonicMs() >= deadlineMs) return 'none';
+    while (!hasNews()) {
+      const leftMs = deadlineMs - clock.monotonicMs();
+      if (leftMs <= 0 || isEnded()) return 'none';
+      yield* this.#waits.until(() => hasNews() || isEnded(), Math.min(SPACE_CHECK_MS, leftMs));
+    }
     // A user that only loops must not hold the event loop.
     yield null;
     this.#assertOpen();

@@ -212,7 +212,7 @@ class StandbyNode {
     const standby = standbyOf(front);
     const { name } = this.#options;
     // The cluster that it finds next may be the one that it is about to join.
-    const isSilent = (): boolean => 'plan' in this.#stage;
+    const isSilent = (): boolean => 'plan' in this.#stage || this.#isAboutToJoin;
     const lag = (): StandbyStatus | null => (isSilent() ? null : this.#status());
     const announcer =
       name === undefined
@@ -263,12 +263,17 @@ class StandbyNode {
   }
 
   /** Its peers were promoted without it, and it has followed their cluster since. So its copy has nothing that they lack. */
-  #isLeftOut({ founders }: Following): boolean {
+  #isLeftOut(following: Following): boolean {
     const isFounder = ({ address, state }: StandbyMember): boolean =>
-      state === 'member' && founders.includes(address);
-    return (
-      this.#options.mayJoin === true && this.#stage.name === 'following' && this.#nodes.others.some(isFounder)
-    );
+      state === 'member' && following.founders.includes(address);
+    if (this.#stage.name !== 'following' || !this.#nodes.others.some(isFounder)) return false;
+    return this.#isAboutToJoin && following.primary.hearsPrimary === true;
+  }
+
+  get #isAboutToJoin(): boolean {
+    const { mayJoin = false, peers } = this.#options;
+    const followed = addressesIn(mayJoin ? (this.#following?.primary.primary ?? []) : []).map(storedAddress);
+    return followed.some((one) => peers.some((peer) => isSameStored(peer, one)));
   }
 
   /** A standby that has a copy must serve it, also if a key file or a history's folder is gone. */

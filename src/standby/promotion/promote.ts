@@ -56,9 +56,23 @@ export function* promote(options: PromoteOptions): Steps<Promoted> {
     options.onProgress('starting the cluster');
     yield* inParallel(options, nodes, (node) => commit(node, plan, options));
     const wasLockedOut = standbys.some(({ state }) => state.isLockedOut);
-    return { plan, wasLockedOut, unannounced: yield* announceSuccessor(plan, options) };
+    const unannounced = yield* announceSuccessor(plan, options);
+    yield* inParallel(options, options.without, (address) => resumeLeftOut(address, plan, options));
+    return { plan, wasLockedOut, unannounced };
   } finally {
     for (const link of links) link.close();
+  }
+}
+
+/** An earlier run may have stopped it, and it would never follow the new cluster. */
+function* resumeLeftOut(address: Address, plan: Plan, options: PromoteOptions): Steps<void> {
+  using link = new PromotionLink([address], options, SURVEY_MS);
+  try {
+    const state = yield* link.ask({ type: 'state' }, 0);
+    if (state.role === 'standby' && !plan.ids.includes(state.id)) yield* link.ask({ type: 'resume' }, 0);
+  } catch (error) {
+    // It is probably down.
+    if (!(error instanceof EnvelopeError)) throw error;
   }
 }
 

@@ -235,7 +235,7 @@ export class BackupSource {
       file = this.#options.disk.open(tablePath(`${backup.directory}/tables`, table));
       return use(file);
     } catch (error) {
-      backup.onUnreadable?.();
+      if (error instanceof DiskError && ['ENOENT', 'EIO'].includes(error.errno)) backup.onUnreadable?.();
       throw error;
     } finally {
       file?.close();

@@ -21,7 +21,7 @@ const UNGUARDED = feature({
     const history = new HistorySource(shards);
     return {
       backups: new BackupSource(options, shards),
-      origin: new OriginTables(shards, history, () => disk.reserve.level === 'short'),
+      origin: new OriginTables(shards, history, () => disk.reserve.level !== 'ample'),
       history,
       cuts: new NearCut(options, bus, history),
       status: new BackupStatus(shards),

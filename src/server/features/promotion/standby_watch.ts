@@ -94,9 +94,9 @@ export class StandbyWatch {
       this.#standbys = standbys;
       // A node that starts without a leader knows only what its tables have.
       shards.first.store.flush(() => {});
-      this.#nameStandbys();
       this.#awaitNoMore(...this.#awaited.difference(new Set(standbys.map(({ name }) => name))));
     }
+    this.#nameStandbys();
     const proved = standbys.flatMap(({ id }) => id ?? []);
     if (this.#promoted === null && proved.length > 0) this.onProof(proved, 'asked');
     if (this.#promoted?.isServing === false && this.#standbysAmong(this.#promoted.ids).length === 0) {

@@ -9,12 +9,9 @@ import { readPromotion, readSystemKey } from '../../cluster/system_keys.ts';
 
 export function lineageOf(shards: Shards): Partial<Omit<Lineage, `$${string}`>> {
   if (shards.standby !== null) return { isStandby: true };
-  const ancestors = ancestorsOf(readPromotion(shards)).map(({ history }) => history);
-  // Without a history, a client keeps the standbys that it knows.
-  if (shards.mayBeCopy) return { ancestors };
   return {
     history: readSystemKey(shards, HISTORY_KEY) ?? '',
-    ancestors,
-    standbys: shards.standbys.map(describeStored),
+    ancestors: ancestorsOf(readPromotion(shards)).map(({ history }) => history),
+    standbys: shards.mayBeCopy ? [] : shards.standbys.map(describeStored),
   };
 }
