@@ -70,6 +70,10 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     expect(await redis.text('LRANGE', 'k', '0', '-1')).toBe('1 3');
     expect([await redis.text('KEYS', '*'), await redis.text('PEXPIRETIME', 'k')]).toEqual(['k', EXPIRY]);
     expect(RedisTarget.stageIn(context.directory)).toBe('finished');
+    // A client's own expiry may look like a held one.
+    await redis.text('SET', 'far', 'v', 'PXAT', '50000000000001');
+    await (await open()).finish(() => {});
+    expect(await redis.text('PEXPIRETIME', 'far')).toBe('50000000000001');
   });
 
   it('is refused with keys, unless they may be overwritten', async () => {

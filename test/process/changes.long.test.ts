@@ -1,8 +1,13 @@
 /** The change stream with real processes: Kafka, and all targets through kills. */
 import { readFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { setTinySizes } from '../../src/base/sizes.ts';
+import { Producer } from '../../src/changes/kafka/kafka_library.ts';
+import { KafkaTarget } from '../../src/changes/kafka/kafka_target.ts';
+import { StreamDirectory } from '../../src/changes/stream_directory.ts';
 import type { Words } from '../../src/protocol/kind_exchange.ts';
 import { eventOfEnvelope, eventsOfLines, rebuiltKeys } from '../changes/rebuilt_keys.ts';
+import { sampleEvent } from '../changes/sample_event.ts';
 import { contentOf, EXPIRY, linkTo, RealRedis, range } from '../exchange/real_redis.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
 import { IS_BUILT, PROGRAM } from '../loader.ts';
@@ -55,6 +60,25 @@ describe.runIf(HAS_JAVA && IS_BUILT)('a change stream to Kafka', () => {
   afterAll(async () => {
     await cluster?.stop();
     await broker?.remove();
+  });
+
+  it('takes a new producer before its sequence numbers run out, and keeps the order', async () => {
+    setTinySizes(['kafka-producer-messages']);
+    const closes = vi.spyOn(Producer.prototype, 'close');
+    const directory = await StreamDirectory.open(null, 'Kafka');
+    const context = { directory, signal: new AbortController().signal, onTrouble() {}, warn() {} };
+    const brokers = [{ host: '127.0.0.1', port: Number(broker.address.split(':')[1]) }];
+    const place = { brokers, topic: 'wrapped', access: {}, mechanism: 'PLAIN', version: '1' } as const;
+    const target = await KafkaTarget.open(place, context);
+    onTestFinished(async () => {
+      setTinySizes([]);
+      closes.mockRestore();
+      await Promise.all([target.close(), directory.close()]);
+    });
+    for (const index of [1, 2, 3, 4, 5])
+      await target.write([sampleEvent(index, { after: Buffer.from(`${index}`) })]);
+    const values = (await broker.read('wrapped')).map(({ value }) => JSON.parse(`${value}`).after.value);
+    expect([values.join(''), new Set(closes.mock.contexts).size]).toEqual(['12345', 2]);
   });
 
   it("has Debezium's envelope, the key as its key, and a tombstone after each delete", async () => {

@@ -9,6 +9,7 @@ import { isIP } from 'node:net';
 import type { ChangeEvent, KeyEvent } from '../../backup/changes/event.ts';
 import { formatAddress } from '../../base/address.ts';
 import { EnvelopeError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
 import { describeKey } from '../describe_key.ts';
 import { pauseMsAfter, retrying, type Target, type TargetContext, Trouble } from '../target.ts';
 import { formatEnvelope, formatMessageKey } from './debezium.ts';
@@ -33,6 +34,8 @@ interface Cause {
   readonly message: string;
   /** The name of an error of Kafka's protocol. */
   readonly apiId?: string;
+  /** The client's own. */
+  readonly code?: string;
   readonly serverErrorMessage?: string | null;
 }
 
@@ -46,6 +49,8 @@ const SETTINGS_MS = 60_000;
 const BATCH_BYTES_MAX = 1_000_000;
 /** At least the header of a batch and the framing of one record. */
 const FRAMING_BYTES = 100;
+/** The client never wraps a partition's sequence number, which has 31 bits. A new producer begins at 0. */
+const PRODUCER_MESSAGES_MAX = size('kafka-producer-messages', 2 ** 30, 2);
 const TOO_LARGE = /^(MESSAGE_TOO_LARGE|RECORD_LIST_TOO_LARGE)$/;
 /** The errors that need a person. A missing topic is not one, since a broker that has just started may not know it yet. */
 const FINAL =
@@ -55,6 +60,8 @@ export class KafkaTarget implements Target {
   readonly #options: KafkaOptions;
   readonly #context: TargetContext;
   #producer: Producer | null = null;
+  /** How many messages it has sent. */
+  #produced = 0;
   /** Infinite if the user may not read the topic's settings. */
   #messageBytesMax = Number.POSITIVE_INFINITY;
   #batchBytesMax = BATCH_BYTES_MAX;
@@ -86,6 +93,7 @@ export class KafkaTarget implements Target {
   async close(): Promise<void> {
     const producer = this.#producer;
     this.#producer = null;
+    this.#produced = 0;
     await producer?.close().catch(() => {});
   }
 
@@ -119,6 +127,8 @@ export class KafkaTarget implements Target {
     });
     try {
       await this.#producer.send({ messages: all.slice(from, to), acks: ACKS_OF_ALL });
+      this.#produced += to - from;
+      if (this.#produced >= PRODUCER_MESSAGES_MAX.value) await this.close();
       return to - from;
     } catch (error) {
       await this.close();
@@ -148,10 +158,12 @@ export class KafkaTarget implements Target {
       this.#settingsDueMs = performance.now() + SETTINGS_MS;
     } catch (error) {
       const causes = causesOf(error);
-      if (!exists || !hasError(causes, /_AUTHORIZATION_FAILED$/)) throw this.#failure(causes);
+      const isLacking = causes.some(({ code }) => code === 'PLT_KFK_UNSUPPORTED_API');
+      if (!exists || !(isLacking || hasError(causes, /_AUTHORIZATION_FAILED$|^UNSUPPORTED_VERSION$/)))
+        throw this.#failure(causes);
       this.#settingsDueMs = Infinity;
       this.#context.warn(
-        `the user may not read the settings of the topic ${topic}: make sure that its cleanup.policy is delete, or allow DescribeConfigs`,
+        `the brokers do not tell this user the settings of the topic ${topic}: make sure that its cleanup.policy is delete, or allow DescribeConfigs`,
       );
     } finally {
       this.#context.signal.removeEventListener('abort', close);

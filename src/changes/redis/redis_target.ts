@@ -166,7 +166,10 @@ export class RedisTarget implements Target {
     await this.#save({ ...this.#saved, stage: 'finished' });
     await retrying(this.#context, async () => {
       await this.#link.connect();
-      const { databases } = this.#saved;
+      // Clients may use a database without a mark, and none of its expiries is held.
+      const all = this.#saved.databases;
+      const marks = await this.#link.ask(all.flatMap((database) => [select(database), ['GET', MARK]]));
+      const databases = all.filter((_database, at) => bulkOf(marks[2 * at + 1]) !== null);
       await releaseExpiries(this.#link, databases, onProgress);
       await this.#link.ask(databases.flatMap((database) => [select(database), ['DEL', MARK]]));
     });
