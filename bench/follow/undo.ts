@@ -33,6 +33,7 @@ export async function* measureUndo({ keys }: Sizes): AsyncIterable<Row> {
       if (accident === 'FLUSHALL') await client.command('FLUSHALL');
       else for (const batch of batches) await client.command('DEL', ...batch);
 
+      const after = new Date(Date.now() + 1).toISOString();
       const written = new Map<string, string>();
       const stop = new AbortController();
       site.onEnd(() => stop.abort());
@@ -40,7 +41,7 @@ export async function* measureUndo({ keys }: Sizes): AsyncIterable<Row> {
         const own = names.filter((_name, at) => at % WRITERS === writer);
         await overwrite(await site.connect(primary.ports[0]), own, written, stop.signal);
       });
-      const filter = accident === 'FLUSHALL' ? [] : ['--prefix', 'lost:'];
+      const filter = accident === 'FLUSHALL' ? [] : ['--until', after, '--prefix', 'lost:'];
       const ms = await timed(() =>
         site.run('undo', history, '--at', before, '--node', addressOf(primary), ...filter),
       ).finally(() => {

@@ -108,7 +108,14 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
         'TIME',
         "Just before the accident, as inspect prints it, or such as 14:05 or '10 minutes ago'",
       ),
-      until: textOption('TIME', 'Just after the accident: later deletions stay (default: now)'),
+      until: textOption('TIME', 'Just after the accident: later deletions stay'),
+      only: {
+        ...textOption(
+          'ID',
+          'Without --until: the deletion that is meant, as undo lists it; it may be repeated',
+        ),
+        repeats: true,
+      },
       prefix: {
         ...textOption('PREFIX', 'Only keys that start with this; it may be repeated'),
         repeats: true,
@@ -124,7 +131,11 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
       },
       changed: {
         type: 'flag',
-        description: 'Count the value that a key had at that time as lost once it was changed',
+        description: 'Also put back the keys that were changed until --until, and not since',
+      },
+      'remove-new': {
+        type: 'flag',
+        description: 'With --changed: also delete the keys that were made in that time',
       },
       json: { type: 'flag', description: 'Print every conflict, and then the counts, as JSON lines' },
       'any-cluster': {

@@ -3,7 +3,7 @@
 import { hostname, tmpdir } from 'node:os';
 import { CLOCK_DIFFERENCE_MS_MAX } from '../backup/cluster/cut_taker.ts';
 import { Scope } from '../backup/undo/scope.ts';
-import { type UndoEvent, type UndoOptions, undo } from '../backup/undo/undo.ts';
+import { AmbiguousUndo, type UndoEvent, type UndoOptions, undo } from '../backup/undo/undo.ts';
 import { DiskError, toError } from '../base/errors.ts';
 import { plainName } from '../base/follower_report.ts';
 import { seamsFor } from '../client/seams.ts';
@@ -64,6 +64,8 @@ export async function runUndo(
       if (printer.hasRefusals) process.exitCode = NOT_ALL_COPIED;
     } catch (thrown) {
       const error = toError(thrown);
+      progress.end();
+      if (error instanceof AmbiguousUndo) printer.addCandidates(error);
       printer.flush();
       if (error instanceof DiskError && error.errno === 'ENOSPC')
         error.message += ': name a directory with room for twice the data as --scratch';
@@ -74,7 +76,7 @@ export async function runUndo(
 }
 
 type Choices =
-  'atMs' | 'untilMs' | 'history' | 'scope' | 'conflicts' | 'losses' | 'isDryRun' | 'cluster' | 'gap';
+  'atMs' | 'untilMs' | 'history' | 'scope' | 'only' | 'conflicts' | 'losses' | 'isDryRun' | 'cluster' | 'gap';
 
 function choicesOf(values: Values): Pick<UndoOptions, Choices> {
   const atMs = readTime(String(values.at), process.stderr);
@@ -84,6 +86,13 @@ function choicesOf(values: Values): Pick<UndoOptions, Choices> {
     if (ms !== null && ms > Date.now() + CLOCK_DIFFERENCE_MS_MAX)
       throw new UsageError(`--${name} lies in the future: ${localTime(ms)}`);
   if (untilMs !== null && untilMs <= atMs) throw new UsageError('--until must be after --at');
+  const only = listOf(values.only).flatMap((ids) => ids.toLowerCase().match(/[^\s,]+/g) ?? []);
+  if (only.length > 0 && untilMs !== null)
+    throw new UsageError('--only and --until each name the accident: give one');
+  if (values.changed === true && untilMs === null)
+    throw new UsageError('--changed needs --until, since it takes back every write up to then');
+  if (values['remove-new'] === true && values.changed !== true)
+    throw new UsageError('--remove-new needs --changed');
   const prefix = String(values['conflicts-to']);
   if (prefix !== '' && values.overwrite === true)
     throw new UsageError('--overwrite leaves no conflicts for --conflicts-to');
@@ -97,8 +106,9 @@ function choicesOf(values: Values): Pick<UndoOptions, Choices> {
     untilMs,
     history: String(values.history).trim().toLowerCase() || null,
     scope: new Scope(buckets, listOf(values.prefix).map(utf8)),
+    only,
     conflicts: prefix !== '' ? { prefix: utf8(prefix) } : values.overwrite === true ? 'overwrite' : 'keep',
-    losses: values.changed === true ? 'changes' : 'deletions',
+    losses: values['remove-new'] === true ? 'all' : values.changed === true ? 'changes' : 'deletions',
     isDryRun: values['dry-run'] === true,
     cluster: values['any-cluster'] === true ? 'any' : 'same',
     gap: values['accept-gap'] === true ? 'accept' : 'refuse',

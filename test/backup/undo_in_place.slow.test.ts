@@ -10,7 +10,7 @@ import { utf8 } from '../../src/codec/bytes.ts';
 import type { Write } from '../../src/kv/requests/request.ts';
 import { type ShardClient, ShardRig } from '../shards/rig.ts';
 import { HistoryRig } from './history_rig.ts';
-import { runUndo } from './undo_rig.ts';
+import { candidatesOf, runUndo } from './undo_rig.ts';
 
 const FAR = 4_102_444_800_000;
 const FILL = [
@@ -134,14 +134,15 @@ describe.each([1, 3])('with %i shards', (shards) => {
       'DEL lock',
     );
     rig.run(1000);
-    const { counts, conflicts, shortLived } = runUndo(rig, history, { atMs });
+    const only = candidatesOf(rig, history, { atMs }).map(({ id }) => id);
+    const { counts, conflicts, shortLived } = runUndo(rig, history, { atMs, only });
     expect(conflicts).toEqual(['again deleted', 'balance written', 'logout deleted']);
     expect([counts, shortLived]).toEqual([{ restored: 6, unchanged: 1, expired: 1, conflict: 3 }, 2]);
     expect(client.ask('HMGET merged a b')).toEqual(['1', '2']);
     expect(client.ask(['MGET', ...keys])).toEqual(['250', '2', null, null, '1', '1', null, null, '2']);
     expect(ask(client, 'HGETALL fields', 'EXISTS queue from gone', 'GET to')).toEqual([['b', '2'], 0, '1']);
 
-    const beside = { atMs, conflicts: { prefix: utf8('lost:') } };
+    const beside = { atMs, only, conflicts: { prefix: utf8('lost:') } };
     ask(client, 'SET lost:again taken');
     expect(runUndo(rig, history, beside).conflicts[0]).toBe('again deleted: another value has that name');
     expect(ask(client, 'MGET balance lost:balance lost:logout', 'DEL lost:logout')[0]).toEqual([
@@ -152,9 +153,72 @@ describe.each([1, 3])('with %i shards', (shards) => {
     runUndo(rig, history, beside);
     expect(client.ask('EXISTS lost:logout')).toBe(0);
 
-    expect(runUndo(rig, history, { atMs, conflicts: 'overwrite' }).keys.overwritten).toBe(4);
+    expect(runUndo(rig, history, { atMs, only, conflicts: 'overwrite' }).keys.overwritten).toBe(4);
     expect(ask(client, 'MGET balance again', 'INCR balance')[0]).toEqual(['100', '1']);
-    expect(runUndo(rig, history, { atMs, conflicts: 'overwrite' }).keys.overwritten).toBe(0);
+    expect(runUndo(rig, history, { atMs, only, conflicts: 'overwrite' }).keys.overwritten).toBe(0);
+  });
+
+  it('only the accident is undone, and nothing if it is not plain which deletion that is', () => {
+    const { rig, history, client, now } = following(shards);
+    ask(
+      client,
+      'MSET order:1 1 order:2 1 session 1 customer 1 lock 1',
+      'USE other',
+      'MSET a 1 b 1',
+      'USE default',
+    );
+    const atMs = now();
+    for (const command of ['DEL order:1 order:2', 'DEL session', 'UNLINK customer', 'DEL lock']) {
+      ask(client, command);
+      now();
+    }
+    const found = candidatesOf(rig, history, { atMs, isDryRun: false });
+    const names = ['2 order:', '1 session', '1 customer', '1 lock'];
+    expect(found.map(({ keys, prefix }) => `${keys} ${Buffer.from(prefix)}`)).toEqual(names);
+    expect(() => runUndo(rig, history, { atMs, only: [found[0].id, 'typo'] })).toThrow('has the id typo');
+    expect(client.ask('DBSIZE')).toBe(0);
+    expect(runUndo(rig, history, { atMs, only: [found[0].id] }).otherCandidates).toBe(3);
+    expect(client.ask('KEYS *').sort()).toEqual(['order:1', 'order:2']);
+
+    // The time of a listed drop names that drop.
+    ask(client, 'DROP BUCKET other', 'DEL order:1');
+    rig.run(2000);
+    const drop = history.list().find(({ type }) => type === 'drop');
+    expect(runUndo(rig, history, { atMs: drop?.timeMs ?? 0 }).counts).toEqual({ restored: 2 });
+    expect(ask(client, 'KEYS *', 'USE other', 'DBSIZE')).toEqual([['order:2'], 'OK', 2]);
+  });
+
+  it('the changes of a window are undone, except where somebody has written since', () => {
+    setTinySizes(['whole-key-commands', 'lost-page-keys']);
+    onTestFinished(() => setTinySizes([]));
+    const { rig, history, client, now } = following(shards);
+    const prices = Array.from({ length: 10 }, (_none, at) => `price:${at}`);
+    const entries = [1, 2, 3, 4, 5].map((id) => `XADD log ${id}-1 f v`);
+    ask(client, ...prices.map((key) => `SET ${key} 5`), 'HSET hash a 1', 'MSET gone 1 brief 1', ...entries);
+    const atMs = now();
+    ask(
+      client,
+      ...prices.map((key) => `SET ${key} 0`),
+      'INCR price:0',
+      'HSET hash a 2 b 2',
+      'XTRIM log MAXLEN 1',
+    );
+    ask(client, 'SET gone 2', 'DEL gone', 'SET brief 2 PX 100', 'MSET new:1 1 new:2 1 new:3 1', 'DEL new:3');
+    const untilMs = now();
+    ask(client, 'SET price:1 111', 'SET new:2 kept');
+    const writer = rig.client();
+    // The undo has not seen these in the log when it writes their keys.
+    const onEvent = (event: UndoEvent): void => {
+      if (event.type === 'restoring' && event.keys === 2) writer.send('SET price:8 222', 'DEL price:9');
+    };
+    const first = runUndo(rig, history, { atMs, untilMs, losses: 'changes', onEvent });
+    expect(first.conflicts).toEqual(['price:1 written', 'price:8 written', 'price:9 deleted']);
+    expect(client.ask(['MGET', ...prices]).join()).toBe('5,111,5,5,5,5,5,5,222,');
+    const others = ['HGETALL hash', 'XLEN log', 'MGET gone brief new:1'];
+    expect(ask(client, ...others)).toEqual([['a', '1'], 5, ['1', '1', '1']]);
+    const second = runUndo(rig, history, { atMs, untilMs, losses: 'all' });
+    expect([second.keys.removed, second.keys.restored]).toEqual([1, 0]);
+    expect(client.ask('MGET new:1 new:2')).toEqual([null, 'kept']);
   });
 
   it('a key that a client deletes just before its turn never comes back, also if the undo is killed', () => {
@@ -214,10 +278,7 @@ it('keeps to its buckets, prefixes and end, through a split and without the back
   const options = { atMs, untilMs, scope: new Scope(['default'], [utf8('user:')]) };
   expect(runUndo(rig, history, options)).toMatchObject({ counts: { restored: 3 }, later: 1 });
   expect(client.ask('KEYS *').sort()).toEqual(['user:1', 'user:2', 'user:changed', 'user:young']);
-  expect(runUndo(rig, history, { ...options, losses: 'changes' }).conflicts).toEqual([
-    'user:changed written',
-  ]);
-  runUndo(rig, history, { ...options, losses: 'changes', conflicts: 'overwrite' });
+  expect(runUndo(rig, history, { ...options, losses: 'changes' }).conflicts).toEqual([]);
   expect(ask(client, 'GET user:changed', 'LIST BUCKETS')).toEqual(['1', ['default']]);
 });
 
@@ -261,7 +322,9 @@ it('puts back an index with its documents, and never replaces another', () => {
   ask(client, 'VINDEX CREATE v PREFIX doc: PATH e DIM 2');
   const atMs = now();
   ask(client, 'FT.DROPINDEX a DD', 'FT.DROPINDEX b', 'VINDEX DROP v', 'FT.CREATE b SCHEMA other TAG');
-  const { counts, indexes, conflicts } = runUndo(rig, history, { atMs });
+  const only = candidatesOf(rig, history, { atMs }).map(({ id }) => id);
+  const { counts, indexes, conflicts } = runUndo(rig, history, { atMs, only });
+  expect(only).toHaveLength(3);
   expect([counts, indexes.restored, conflicts]).toEqual([{ restored: 1 }, 2, ['b written']]);
   rig.run(1000);
   expect(ask(client, 'FT.SEARCH a x NOCONTENT', 'VINDEX LIST')).toEqual([[1, 'a:1'], ['v']]);
@@ -282,7 +345,10 @@ it("refuses another cluster's history and a gap, unless it is told", () => {
   for (let count = 0; count < 40; count++) ask(client, `SET c ${'x'.repeat(30_000)}`);
   rig.run(3000);
   expect(() => runUndo(rig, history, { atMs })).toThrow('--accept-gap');
-  expect(runUndo(rig, history, { atMs, gap: 'accept' }).counts).toEqual({ restored: 2 });
+  const found = candidatesOf(rig, history, { atMs, gap: 'accept' });
+  expect(found.map(({ kind }) => kind)).toEqual(['command', 'gap']);
+  const only = found.map(({ id }) => id);
+  expect(runUndo(rig, history, { atMs, only, gap: 'accept' }).counts).toEqual({ restored: 2 });
 });
 
 it('lists bursts of deletions, but not the steady work of a cache or a queue', () => {
@@ -347,7 +413,8 @@ it('leaves a lost key away that a later DEL or flush would have deleted', () => 
   ask(client, 'DEL a b', 'USE default', 'DEL session other');
   const untilMs = now();
   ask(client, 'DEL session');
-  expect(runUndo(rig, history, { atMs, isDryRun: true }).conflicts).toEqual(['session deleted']);
+  const scope = new Scope(['default'], []);
+  expect(runUndo(rig, history, { atMs, scope, isDryRun: true }).conflicts).toEqual(['session deleted']);
   ask(client, 'DROP BUCKET tenant');
   expect(runUndo(rig, history, { atMs, untilMs }).conflicts).toEqual([
     'session deleted',

@@ -3,7 +3,7 @@ import type { SimProcess } from '../../sim/env/process.ts';
 import { SimRandom } from '../../sim/env/random.ts';
 import type { Finding } from '../../src/backup/undo/restorer.ts';
 import { Scope } from '../../src/backup/undo/scope.ts';
-import { type UndoOptions, undo } from '../../src/backup/undo/undo.ts';
+import { AmbiguousUndo, type UndoOptions, undo } from '../../src/backup/undo/undo.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import type { ShardRig } from '../shards/rig.ts';
 import { QUIET, runTool, toolMachine } from '../shards/tool_rig.ts';
@@ -41,7 +41,7 @@ export function runUndo(
           formatBytes: String,
         },
         ...{ untilMs: null, history: null, scope: new Scope([], []), conflicts: 'keep', losses: 'deletions' },
-        ...{ isDryRun: false, cluster: 'same', gap: 'refuse' },
+        ...{ only: [], isDryRun: false, cluster: 'same', gap: 'refuse' },
         ...options,
         onEvent(event) {
           if (event.type === 'finding') findings.push(event);
@@ -55,4 +55,15 @@ export function runUndo(
   );
   const counts = Object.fromEntries(Object.entries(report.keys).filter(([, count]) => count > 0));
   return { ...report, counts, conflicts };
+}
+
+/** Of an undo that does not know what is meant. */
+export function candidatesOf(...[rig, history, options]: Parameters<typeof runUndo>) {
+  try {
+    runUndo(rig, history, { isDryRun: true, ...options });
+  } catch (error) {
+    if (error instanceof AmbiguousUndo) return error.candidates;
+    throw error;
+  }
+  throw new Error('the undo has found its accident');
 }

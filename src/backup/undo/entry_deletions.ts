@@ -9,10 +9,11 @@ import { decodeIntentWrites, loadWrites } from '../../kv/shard/intents.ts';
 import { isWork } from '../../kv/slices.ts';
 import { Draft } from '../../kv/transactions/draft.ts';
 import type { Work } from '../../kv/work.ts';
-import type { Index } from '../../log/entry.ts';
+import type { GroupId, Index } from '../../log/entry.ts';
 import { deletedBy, type Signature, signatureOf } from '../archiver/deletions.ts';
-import { leavesOf } from '../archiver/drops.ts';
+import { droppedBy, leavesOf } from '../archiver/drops.ts';
 import type { ReplayedGroup } from '../restore/replay.ts';
+import type { Origin } from './candidates.ts';
 
 /** The store key as a byte text. */
 export function textOfKey({ bucket, key }: OfKey): string {
@@ -67,6 +68,31 @@ export function deletesDocuments(leaf: Write): boolean {
     leaf.type === 'search-delete-lot' ||
     (leaf.type === 'search-define' && leaf.action === 'drop-with-documents')
   );
+}
+
+export interface EntryPlace {
+  readonly group: GroupId;
+  readonly index: Index;
+  readonly write: Write;
+  readonly wallMs: number;
+}
+
+/** What makes the losses of these commands of an entry. @param ordinal Tells one command from the others in it. */
+export function originOf(
+  { group, index, write, wallMs }: EntryPlace,
+  leaves: readonly Write[],
+  ordinal = 0,
+): Origin {
+  const name = 'txn' in write ? write.txn : `${group} ${index}`;
+  const buckets = [...new Set(leaves.flatMap(droppedBy))];
+  if (buckets.length > 0) {
+    const part = !('txn' in write) && { part: { group, buckets: JSON.stringify(buckets) } };
+    return { kind: 'drop', name, wallMs, ...part };
+  }
+  // The documents of a large index go in many entries.
+  const defining = leaves.find((leaf) => leaf.type === 'search-define' || leaf.type === 'search-delete-lot');
+  if (defining !== undefined) return { kind: 'index', name: `${defining.bucket} ${defining.index}`, wallMs };
+  return { kind: 'command', name: `${name} ${ordinal}`, wallMs };
 }
 
 /** The keys that the command deletes by name, also for a FLUSHDB in a script. */

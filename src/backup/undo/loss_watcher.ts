@@ -24,17 +24,21 @@ import type { OfKey, Write } from '../../kv/requests/request.ts';
 import { recordCost, SLICE_COST, Slices } from '../../kv/slices.ts';
 import { cancel, type Work } from '../../kv/work.ts';
 import type { Entry, GroupId, Index } from '../../log/entry.ts';
+import type { Untouched } from '../../tools/exchange/key_writer.ts';
 import type { Signature } from '../archiver/deletions.ts';
 import { type Buckets, droppedBy, writeIn } from '../archiver/drops.ts';
 import type { Burst } from '../history/contents.ts';
 import type { Replay, ReplayedGroup, ReplayWatcher } from '../restore/replay.ts';
+import type { Candidates, Origin } from './candidates.ts';
 import {
   authorsIn,
   deletesDocuments,
   draftBeforeDeletions,
+  type EntryPlace,
   executedBy,
   hasBranches,
   namedBy,
+  originOf,
   signaturesIn,
   textOfKey,
 } from './entry_deletions.ts';
@@ -50,12 +54,19 @@ export interface LossWatcherOptions {
   readonly lost: LostKeys;
   readonly indexes: LostIndexes;
   readonly bursts: readonly Burst[];
-  /** With `changes`, a key's first write in the window loses the value that it had. */
-  readonly losses: 'deletions' | 'changes';
+  readonly candidates: Candidates;
+  /** With `changes`, a key's first write in the window loses the value that it had. With `all`, also its absence. */
+  readonly losses: 'deletions' | 'changes' | 'all';
   /** The prefix under which conflicts are restored, or null. */
   readonly copyPrefix: Uint8Array | null;
   /** Called after each slice of work on deletions. */
   readonly onProgress: () => void;
+}
+
+interface Seen extends ReplayedGroup {
+  readonly group: GroupId;
+  readonly slots: SlotRange | null;
+  readonly index: Index;
 }
 
 /** The entry that is about to be applied. */
@@ -70,7 +81,9 @@ interface Applying {
   /** Null unless an undo writes in it. */
   readonly authors: ReadonlyMap<string, Signature | null> | null;
   /** The store keys that it deletes by name, as byte texts. */
-  readonly named: ReadonlyMap<string, Cause>;
+  readonly named: ReadonlyMap<string, Naming>;
+  /** That of its other losses. */
+  readonly origin: () => Origin;
   /** Whether it deletes the documents of an index. */
   readonly sweeps: boolean;
   /** The buckets that it empties inside the window, and after it. */
@@ -81,13 +94,17 @@ interface Applying {
   readonly before: Reading | null;
 }
 
-interface Deletion {
+interface Naming {
   readonly cause: Cause;
+  readonly origin: () => Origin;
+}
+
+interface Deletion extends Naming {
   /** The first that has the key has its last value. The last is the state before the entry. */
   readonly views: readonly LiveKeys[];
 }
 
-const NO_NAMES: ReadonlyMap<string, Cause> = new Map();
+const NO_NAMES: ReadonlyMap<string, Naming> = new Map();
 const SKIPPED_MAX = 256;
 
 export class LossWatcher implements ReplayWatcher {
@@ -97,7 +114,7 @@ export class LossWatcher implements ReplayWatcher {
   later = 0;
   readonly #options: LossWatcherOptions;
   /** How far each group had come at the last moment. A group's machine is ahead of what has been noted of its entries. */
-  #seen: readonly { readonly group: GroupId; readonly slots: SlotRange | null; readonly index: Index }[] = [];
+  #seen: readonly Seen[] = [];
   /** Null while the base is built. */
   #window: Window | null = null;
   /** The bursts that the entries up to the next moment may belong to. */
@@ -116,8 +133,10 @@ export class LossWatcher implements ReplayWatcher {
   onMoment(timeMs: number, replay: Replay, window: Window): void {
     this.#window = window;
     window.onMoment(timeMs, replay);
-    this.#seen = [...replay.groups].map(([group, { machine }]) => ({
+    this.#seen = [...replay.groups].map(([group, { machine, store }]) => ({
       group,
+      machine,
+      store,
       slots: machine.shard,
       index: machine.appliedIndex,
     }));
@@ -134,10 +153,15 @@ export class LossWatcher implements ReplayWatcher {
   }
 
   /** See `FollowedLog`. */
-  untouchedUntil(lost: OfKey): Index | 'touched' {
-    if (this.#options.lost.get(lost)?.fate !== 'lost') return 'touched';
-    const slot = slotOf(lost.key);
-    return this.#seen.find(({ slots }) => slots === null || hasSlot(slots, slot))?.index ?? 0;
+  untouchedUntil(lost: OfKey): Untouched {
+    const loss = this.#options.lost.get(lost);
+    if (loss?.fate !== 'lost') return 'touched';
+    const [slot, { revision }] = [slotOf(lost.key), loss];
+    const seen = this.#seen.find(({ slots }) => slots === null || hasSlot(slots, slot));
+    if (seen === undefined) return 0;
+    // What the window has written may have expired.
+    const isThere = revision > 0 && new LiveKeys(seen.store, seen.machine.state).find(lost.bucket, lost.key);
+    return isThere ? { revision } : seen.index;
   }
 
   onApplying(group: GroupId, entry: Entry, replayed: ReplayedGroup): void {
@@ -153,10 +177,11 @@ export class LossWatcher implements ReplayWatcher {
     const leaves = write.type === 'set' ? [] : executedBy(write, replayed);
     const signatures = signaturesIn(leaves);
     const beginsUndo = signatures.includes('begins');
-    const place = this.#window.placeOf({ group, machine, index, write, wallMs, beginsUndo });
-    if (place === 'before') return;
-    const isInside = place === 'inside';
-    const named = leaves.length === 0 ? NO_NAMES : this.#namedBy(leaves, wallMs);
+    const side = this.#window.placeOf({ group, machine, index, write, wallMs, beginsUndo });
+    if (side === 'before') return;
+    const isInside = side === 'inside';
+    const place = { group, index, write, wallMs };
+    const named = leaves.length === 0 ? NO_NAMES : this.#namedBy(leaves, place);
     const sweeps = isInside && leaves.some(deletesDocuments);
     const mayDefine = leaves.some((leaf) => isOnceWrite(leaf) && !isPointWrite(leaf));
     const mayLose = named.size > 0 || sweeps || mayDefine;
@@ -173,6 +198,7 @@ export class LossWatcher implements ReplayWatcher {
       isInside,
       authors: signatures.includes('done') ? authorsIn(leaves) : null,
       named,
+      origin: () => originOf(place, leaves),
       sweeps,
       dropped,
       emptied: isInside ? [] : leaves.flatMap(droppedBy),
@@ -191,34 +217,42 @@ export class LossWatcher implements ReplayWatcher {
   }
 
   /** Counts all that the groups have as lost, unless their windows have closed. */
-  *loseAll(replay: Replay, window: Window): Steps<void> {
+  *loseAll(replay: Replay, window: Window, wallMs: number): Steps<void> {
+    const origin: Origin = { kind: 'gap', name: 'gap', wallMs };
     for (const [group, { machine, store }] of replay.groups) {
       if (window.isClosedIn(group)) continue;
       const before = machine.reading(machine.nowMs);
-      yield* this.#run(this.#loseAllOf(before, storedBuckets(store)), before);
+      yield* this.#run(this.#loseAllOf(before, storedBuckets(store), origin), before);
     }
   }
 
-  *#loseAllOf(before: Reading, buckets: readonly string[]): Work<void> {
-    for (const bucket of buckets) yield* this.#onDropped(bucket, before, null);
-    if (hasDefinitions(before.keys)) yield* this.#options.indexes.addDropped(before, null);
+  *#loseAllOf(before: Reading, buckets: readonly string[], origin: Origin): Work<void> {
+    const { indexes, candidates } = this.#options;
+    for (const bucket of buckets) yield* this.#onDropped(bucket, before, null, origin);
+    if (hasDefinitions(before.keys))
+      yield* indexes.addDropped(before, null, (index) => candidates.note(origin, index));
   }
 
   readonly #onKeyWritten = (name: Uint8Array): void => {
     if (this.#applying !== null) this.#written.set(byteTextOf(name), slabCopy(name));
   };
 
-  #namedBy(leaves: readonly Write[], wallMs: number): ReadonlyMap<string, Cause> {
-    const named = new Map<string, Cause>();
-    for (const leaf of leaves) {
+  #namedBy(leaves: readonly Write[], place: EntryPlace): ReadonlyMap<string, Naming> {
+    const named = new Map<string, Naming>();
+    const { wallMs } = place;
+    for (const [at, leaf] of leaves.entries()) {
       const deleted = namedBy(leaf, wallMs);
       if (deleted === null) continue;
       const { bucket, keys } = deleted;
       const bursts = this.#bursts.filter((burst) => burst.bucket === bucket);
+      const isDrop = leaf.type === 'flush-keys';
+      const own: Naming = { cause: isDrop ? 'drop' : 'single', origin: () => originOf(place, [leaf], at) };
       for (const key of keys) {
         if (!this.#options.scope.has(bucket, key)) continue;
-        const cause = bursts.some(({ prefix }) => hasPrefix(key, prefix)) ? 'sweep' : 'single';
-        named.set(textOfKey({ bucket, key }), leaf.type === 'flush-keys' ? 'drop' : cause);
+        const burst = isDrop ? undefined : bursts.find(({ prefix }) => hasPrefix(key, prefix));
+        const origin =
+          burst && ({ kind: 'burst', name: burst.id, listedMs: burst.beforeMs, wallMs } as const);
+        named.set(textOfKey({ bucket, key }), origin ? { cause: 'sweep', origin: () => origin } : own);
       }
     }
     return named;
@@ -244,8 +278,8 @@ export class LossWatcher implements ReplayWatcher {
   }
 
   *#examine(applying: Applying, { machine, store }: ReplayedGroup): Work<void> {
-    const { scope, indexes } = this.#options;
-    const { before, dropped, named, sweeps, authors, mayDefine } = applying;
+    const { scope, indexes, candidates } = this.#options;
+    const { before, dropped, named, origin, sweeps, authors, mayDefine } = applying;
     const now = new LiveKeys(store, machine.state);
     const draft =
       before !== null && named.size > 0
@@ -254,20 +288,22 @@ export class LossWatcher implements ReplayWatcher {
     const views = [draft, before?.keys].filter((keys) => keys instanceof LiveKeys);
     for (const [text, name] of this.#written) {
       const author = authors?.get(text) ?? null;
-      const cause = sweeps ? 'sweep' : named.get(text);
+      const naming = sweeps ? ({ cause: 'sweep', origin } as const) : named.get(text);
       const written = author === null ? userKeyOf(name) : null;
       if (author !== null) this.#onRestored(name, author);
       else if (written !== null && scope.has(written.bucket, written.key))
-        yield* this.#onWritten(written, cause === undefined ? null : { cause, views }, applying, now);
+        yield* this.#onWritten(written, naming === undefined ? null : { ...naming, views }, applying, now);
       yield 2 * recordCost(name.length, 0);
     }
     for (const bucket of new Set(applying.emptied)) yield* this.#onEmptiedLater(bucket, now);
-    if (before !== null) for (const bucket of new Set(dropped)) yield* this.#onDropped(bucket, before, now);
+    if (before !== null)
+      for (const bucket of new Set(dropped)) yield* this.#onDropped(bucket, before, now, origin());
     if (!mayDefine || !hasDefinitions(now)) return;
     const after = machine.reading();
     try {
       yield* indexes.noteRemade(after);
-      if (before !== null) yield* indexes.addDropped(before, after);
+      if (before !== null)
+        yield* indexes.addDropped(before, after, (index) => candidates.note(origin(), index));
     } finally {
       after.release();
     }
@@ -283,15 +319,12 @@ export class LossWatcher implements ReplayWatcher {
     const deletion = isInside ? named : null;
     if (!isInside && named !== null && loss === null && start?.find(bucket, key) && !now.find(bucket, key))
       this.later++;
-    if (deletion === null && (loss === null ? !isInside || losses === 'deletions' : loss.fate === 'back'))
-      return;
+    if (isInside && losses !== 'deletions' && (yield* this.#onChanged(written, loss, start, now))) return;
+    if (deletion === null && (loss === null || loss.fate === 'back')) return;
     const found = now.find(bucket, key);
     const fate = found === null ? 'lost' : 'touched';
-    const first = loss === null && losses === 'changes' ? start?.find(bucket, key) : null;
-    if (start && first)
-      yield* lost.add(start, written, first, { fate, cause: deletion?.cause ?? 'single', earlier: null });
     // A key that one entry deletes and makes again is usually being replaced.
-    else if (deletion !== null && (found === null || deletion.cause !== 'single')) {
+    if (deletion !== null && (found === null || deletion.cause !== 'single')) {
       const { cause, views } = deletion;
       const view = (found === null ? views : views.slice(-1)).find((one) => one.find(bucket, key) !== null);
       const last = view?.find(bucket, key);
@@ -301,17 +334,45 @@ export class LossWatcher implements ReplayWatcher {
         if (found !== null || !isOfAccident) this.#touch(loss);
       } else if (loss === null && cause === 'single' && !this.#window?.until && !start?.find(bucket, key))
         this.shortLived++;
-      else yield* this.#onDeleted(view, written, last, { fate, cause, earlier: loss });
+      else yield* this.#onDeleted(view, written, last, { fate, cause, earlier: loss }, deletion.origin());
     } else this.#touch(loss);
   }
 
-  *#onDeleted(before: LiveKeys, deleted: OfKey, last: StoredValue, loss: NewLoss): Work<void> {
+  /** Keeps the key's state from before the window, and its latest revision. Returns false if it has neither. */
+  *#onChanged(written: OfKey, loss: Loss | null, start: LiveKeys | undefined, now: LiveKeys): Work<boolean> {
     const { lost, losses } = this.#options;
+    const { bucket, key } = written;
+    const revision = now.find(bucket, key)?.revision ?? 0;
+    if (loss !== null) {
+      if (isChange(loss)) lost.put({ ...loss, revision });
+      return isChange(loss);
+    }
+    const first = start?.find(bucket, key);
+    const change = { fate: 'lost', cause: 'change', candidate: 0, revision, earlier: null } as const;
+    if (start && first) yield* lost.add(start, written, first, change);
+    else if (losses === 'all' && revision > 0) lost.addMade(written, revision);
+    else return false;
+    return true;
+  }
+
+  *#onDeleted(
+    before: LiveKeys,
+    deleted: OfKey,
+    last: StoredValue,
+    loss: Omit<NewLoss, 'candidate' | 'revision'>,
+    origin: Origin,
+  ): Work<void> {
+    const { lost, losses, candidates } = this.#options;
     const { cause, earlier } = loss;
     const isOver = earlier?.fate === 'back' || (earlier?.cause === 'single' && losses === 'deletions');
-    const replaces = isOver && cause !== 'single';
-    if (earlier === null || replaces) yield* lost.add(before, deleted, last, loss);
-    else this.#touch(earlier);
+    if (earlier === null || (isOver && cause !== 'single'))
+      yield* lost.add(before, deleted, last, {
+        ...loss,
+        candidate: candidates.note(origin, deleted),
+        revision: 0,
+      });
+    else if (isChange(earlier) && loss.fate === 'lost') lost.put({ ...earlier, revision: 0 });
+    else if (!isChange(earlier)) this.#touch(earlier);
   }
 
   /** An undo has written the store key, and nobody else in that entry. */
@@ -348,7 +409,7 @@ export class LossWatcher implements ReplayWatcher {
   }
 
   /** @param now It still has the keys if the drop was refused, and those that the entry has made again. */
-  *#onDropped(bucket: string, before: Reading, now: LiveKeys | null): Work<void> {
+  *#onDropped(bucket: string, before: Reading, now: LiveKeys | null, origin: Origin): Work<void> {
     const { scope, lost } = this.#options;
     const { keys, view } = before;
     for (const prefix of scope.hasBucket(bucket) ? scope.prefixes : []) {
@@ -367,13 +428,17 @@ export class LossWatcher implements ReplayWatcher {
             const fate = found ? 'touched' : 'lost';
             // Without a drop, a key that was made again is no more lost than any other that has changed.
             if (now !== null || earlier === null)
-              yield* this.#onDeleted(keys, { bucket, key }, last, { fate, cause: 'drop', earlier });
+              yield* this.#onDeleted(keys, { bucket, key }, last, { fate, cause: 'drop', earlier }, origin);
           }
         }
         yield next === 'key' ? 2 : SKIPPED_MAX;
       }
     }
   }
+}
+
+function isChange({ cause }: Loss): boolean {
+  return cause === 'change' || cause === 'made';
 }
 
 /** Every shard has all definitions, so one is enough. */

@@ -29,6 +29,8 @@ interface Definition {
 }
 
 export interface LostIndex extends Definition {
+  /** See `Candidates`. */
+  readonly candidate: number;
   /** The texts of the commands whose effect it has had again at some time. */
   readonly remade: Set<string>;
   /** `dropped`: for a second time. */
@@ -50,14 +52,24 @@ export class LostIndexes {
   }
 
   /** An entry may have dropped indexes. @param after Null stands for a state without any. */
-  *addDropped(before: Reading, after: Reading | null): Work<void> {
+  *addDropped(
+    before: Reading,
+    after: Reading | null,
+    candidateOf: (index: Definition) => number,
+  ): Work<void> {
     const remaining = new Set(indexesOf(after).map(idOf));
     const gone = indexesOf(before).filter(
       (index) => !remaining.has(idOf(index)) && !this.#all.has(idOf(index)),
     );
     const ids = new Set(gone.map(idOf));
     for (const [id, definition] of yield* this.#export(before, gone, this.#onWarning))
-      if (ids.has(id)) this.#all.set(id, { ...definition, remade: new Set(), state: 'lost' });
+      if (ids.has(id))
+        this.#all.set(id, {
+          ...definition,
+          candidate: candidateOf(definition),
+          remade: new Set(),
+          state: 'lost',
+        });
   }
 
   /** An entry may have defined indexes. */

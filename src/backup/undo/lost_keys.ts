@@ -27,7 +27,7 @@ import {
 } from '../../kv/records/key_space.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { encodeTime } from '../../kv/records/member_times.ts';
-import type { StoredValue } from '../../kv/records/stored_value.ts';
+import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
 import { Store } from '../../lsm/store.ts';
@@ -38,14 +38,17 @@ import { readStoredKey, type StoredKey } from './stored_key.ts';
 
 /** `touched`: somebody has written or deleted the key since. `back`: an undo has restored it. */
 const FATES = ['lost', 'touched', 'back'] as const;
-/** `sweep`: one of many deletions that belong together. `single`: any other deletion, or a change. */
-const CAUSES = ['drop', 'sweep', 'single'] as const;
+/**
+ * `sweep`: one of many deletions that belong together. `single`: any other deletion. `change`: any write in the window, if those
+ * count. `made`: likewise for a key that did not exist before, so the loss has no value.
+ */
+const CAUSES = ['drop', 'sweep', 'single', 'change', 'made'] as const;
 const INLINE_BYTES_MAX = size('lost-inline-bytes', 1024, 16);
 const PART_BYTES = size('lost-part-bytes', 64 * 1024, 32);
 const PAGE_KEYS = size('lost-page-keys', 4000, 2);
 const MEMTABLE_BYTES = 32 * 1024 * 1024;
 const PARTS_SPACE = new Uint8Array([userRange.lt[0]]);
-const HEAD_NUMBERS = 8;
+const HEAD_NUMBERS = 10;
 const STALL_CHECK_MS = 5;
 const EMPTY = new Uint8Array(0);
 
@@ -54,6 +57,10 @@ export type Cause = (typeof CAUSES)[number];
 export interface Loss extends OfKey, StoredKey {
   readonly fate: (typeof FATES)[number];
   readonly cause: Cause;
+  /** See `Candidates`. */
+  readonly candidate: number;
+  /** The revision that the window's last change has given the key. 0 if the window has left it missing. */
+  readonly revision: number;
   /** An undo has restored it under the prefix for conflicts. */
   readonly isCopied: boolean;
   readonly firstPart: number;
@@ -62,7 +69,7 @@ export interface Loss extends OfKey, StoredKey {
   readonly inline: Uint8Array;
 }
 
-export interface NewLoss extends Pick<Loss, 'fate' | 'cause'> {
+export interface NewLoss extends Pick<Loss, 'fate' | 'cause' | 'candidate' | 'revision'> {
   /** The loss of the same key that it replaces. */
   readonly earlier: Loss | null;
 }
@@ -125,12 +132,19 @@ export class LostKeys {
     return record && decodeLoss({ bucket, key }, record);
   }
 
+  /** Notes a key that the window has made. */
+  addMade({ bucket, key }: OfKey, revision: number): void {
+    const none = { digest: { hash: 0, bytes: 0 }, endsAtMs: NEVER, firstPart: 0, parts: 0, inline: EMPTY };
+    this.put({ bucket, key, fate: 'lost', cause: 'made', candidate: 0, revision, isCopied: false, ...none });
+    this.count++;
+  }
+
   /** Keeps the value that `keys` has just found. */
   *add(
     keys: LiveKeys,
     { bucket, key: name }: OfKey,
     found: StoredValue,
-    { fate, cause, earlier }: NewLoss,
+    { fate, cause, candidate, revision, earlier }: NewLoss,
   ): Work<void> {
     const key = toBuffer(name);
     const firstPart = this.#parts;
@@ -148,6 +162,8 @@ export class LostKeys {
       key,
       fate,
       cause,
+      candidate,
+      revision,
       isCopied,
       digest,
       endsAtMs,
@@ -225,12 +241,12 @@ function partKey(part: number): Uint8Array {
 
 /** A key that is back needs its value no more. */
 function encodeLoss(loss: Loss): Uint8Array {
-  const { fate, cause, isCopied, digest, endsAtMs, firstPart, parts } = loss;
+  const { fate, cause, candidate, revision, isCopied, digest, endsAtMs, firstPart, parts } = loss;
   const inline = fate === 'back' ? EMPTY : loss.inline;
   const bytes = slabBytes(HEAD_NUMBERS * VARINT_BYTES_MAX + inline.length);
   const flags = [FATES.indexOf(fate), CAUSES.indexOf(cause), Number(isCopied)];
   let at = 0;
-  for (const number of [...flags, digest.hash, digest.bytes, endsAtMs, firstPart, parts])
+  for (const number of [...flags, candidate, revision, digest.hash, digest.bytes, endsAtMs, firstPart, parts])
     at = writeVarint(bytes, at, number);
   bytes.set(inline, at);
   return bytes.subarray(0, at + inline.length);
@@ -245,6 +261,8 @@ function decodeLoss({ bucket, key }: OfKey, record: Uint8Array): Loss {
     fate: FATES[reader.read()],
     cause: CAUSES[reader.read()],
     isCopied: reader.read() === 1,
+    candidate: reader.read(),
+    revision: reader.read(),
     digest: { hash: reader.read(), bytes: reader.read() },
     endsAtMs: reader.read(),
     firstPart: reader.read(),

@@ -1,8 +1,8 @@
 /**
  * Writes the lost keys and indexes into the cluster, and reports what has become of each.
  *
- * A key is written only if it is absent, so a writer that has made it meanwhile wins. While the undo follows the cluster, the write
- * also fails if a later entry than the replay's has made or deleted the key. So no write ever has to be taken back.
+ * A key is written only if it is absent, or has the revision that the window gave it. So a later writer wins. While the undo follows
+ * the cluster, the write also fails if a later entry than the replay's has deleted the key. So no write ever has to be taken back.
  */
 
 import { ClientError } from '../../client/client_error.ts';
@@ -28,6 +28,8 @@ import type { Loss, LostKeys } from './lost_keys.ts';
 
 export const OUTCOMES = [
   'restored',
+  /** The window had made it. */
+  'removed',
   /** It had been written or deleted since. */
   'overwritten',
   /** It exists with the lost value. */
@@ -67,6 +69,8 @@ export interface RestorerOptions {
   readonly conflicts: Conflicts;
   readonly isDryRun: boolean;
   readonly run: string;
+  /** The replay has reached the cluster's present, so it knows whether a changed key has been written since. */
+  readonly isCurrent: boolean;
   /** Null unless the undo follows the cluster's present. */
   readonly log: FollowedLog<OfKey> | null;
   /** For each shard that has some of the keys, the slot of one. */
@@ -117,22 +121,29 @@ export class Restorer {
 
   /** @param page Of one bucket. */
   *restore(page: readonly Loss[]): Steps<void> {
-    const { link, conflicts, isDryRun } = this.#options;
+    const { link, conflicts, isDryRun, isCurrent } = this.#options;
     const nowMs = this.#options.wallMs();
-    const [absent, doubtful, overwritten]: Loss[][] = [[], [], []];
+    const [absent, changed, doubtful, overwritten]: Loss[][] = [[], [], [], []];
     for (const loss of page) {
       if (loss.fate === 'back') this.#report(loss, 'earlier');
       else if (loss.endsAtMs !== NEVER && loss.endsAtMs <= nowMs) this.#report(loss, 'expired');
-      else if (loss.fate === 'touched') (conflicts === 'overwrite' ? overwritten : doubtful).push(loss);
+      else if (loss.fate === 'touched' || (loss.revision > 0 && !isCurrent))
+        (conflicts === 'overwrite' ? overwritten : doubtful).push({ ...loss, fate: 'touched' });
+      else if (loss.revision > 0) changed.push(loss);
+      else if (loss.cause === 'made') this.#report(loss, 'unchanged');
       else (isDryRun ? doubtful : absent).push(loss);
     }
-    for (const { loss, outcome } of yield* this.#write(absent, 'keep'))
+    const written = [
+      ...(yield* this.#write(absent, 'keep')),
+      ...(yield* this.#write(changed, conflicts === 'overwrite' ? 'replace' : 'ask the log')),
+    ];
+    for (const { loss, outcome } of written)
       if (outcome === 'kept') doubtful.push({ ...loss, fate: 'touched' });
-      else this.#reportWritten(loss, outcome, 'restored');
+      else this.#reportWritten(loss, outcome, loss.cause === 'made' ? 'removed' : 'restored');
     const found: Conflict[] = [];
     for (const [at, live] of (yield* compareLiveKeys(link, page[0].bucket, doubtful)).entries()) {
       const loss = doubtful[at];
-      if (live === 'same') this.#report(loss, 'unchanged');
+      if (live === (loss.cause === 'made' ? 'missing' : 'same')) this.#report(loss, 'unchanged');
       else if (live === 'missing' && loss.fate === 'lost') this.#report(loss, 'restored');
       else if (conflicts === 'overwrite') overwritten.push(loss);
       else found.push({ loss, since: live === 'missing' ? 'deleted' : 'written' });
@@ -177,13 +188,15 @@ export class Restorer {
     return run.result === true ? difference : reasonIn(reply);
   }
 
-  /** @param found Of one bucket. */
-  *#onConflicts(found: readonly Conflict[]): Steps<void> {
+  /** @param all Of one bucket. */
+  *#onConflicts(all: readonly Conflict[]): Steps<void> {
     const { conflicts, link } = this.#options;
-    if (typeof conflicts === 'string' || found.length === 0) {
-      for (const { loss, since } of found) this.#report(loss, 'conflict', { since });
-      return;
-    }
+    // A key that the window has made has no lost value to copy.
+    const getsCopy = ({ loss }: Conflict): boolean => typeof conflicts !== 'string' && loss.cause !== 'made';
+    for (const { loss, since } of all.filter((one) => !getsCopy(one)))
+      this.#report(loss, 'conflict', { since });
+    const found = all.filter(getsCopy);
+    if (typeof conflicts === 'string' || found.length === 0) return;
     const { prefix } = conflicts;
     const uncopied = found.map(({ loss }) => loss).filter(({ isCopied }) => !isCopied);
     const copies = yield* this.#write(uncopied, 'keep', prefix);

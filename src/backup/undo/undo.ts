@@ -33,6 +33,7 @@ import { sumOfIndices } from '../history/lines.ts';
 import { drawWriter } from '../history/names.ts';
 import type { Replay } from '../restore/replay.ts';
 import { begin, Waits } from '../waits.ts';
+import { type Candidate, Candidates } from './candidates.ts';
 import { LossWatcher, type LossWatcherOptions } from './loss_watcher.ts';
 import { LostIndexes } from './lost_indexes.ts';
 import { type Loss, LostKeys } from './lost_keys.ts';
@@ -72,6 +73,8 @@ export interface UndoOptions
   /** How long the cluster or the store may fail. */
   readonly timeoutMs: number;
   readonly scope: Scope;
+  /** Without an end: the ids of the candidates that are meant. With none, it must be plain. */
+  readonly only: readonly string[];
   readonly conflicts: Conflicts;
   readonly isDryRun: boolean;
   /** `any`: it need not be the history's, and its log is not read. */
@@ -81,7 +84,26 @@ export interface UndoOptions
   readonly onEvent: (event: UndoEvent) => void;
 }
 
+/** It is not plain which deletions are meant, and no key was written. */
+export class AmbiguousUndo extends EnvelopeError {
+  readonly candidates: readonly Candidate[];
+  /** How many more commands have deleted something. */
+  readonly further: number;
+
+  constructor({ all, further, unknown }: Candidates) {
+    const why =
+      unknown.length > 0
+        ? `no deletion since that time has the id ${unknown.join(' or ')}`
+        : 'several commands have deleted something since that time, and some may be on purpose';
+    super('USAGE', `${why}, so nothing was restored. Name the accident with --only, or its end with --until`);
+    this.candidates = all;
+    this.further = further;
+  }
+}
+
 export interface UndoReport {
+  /** How many candidates were not meant. */
+  readonly otherCandidates: number;
   readonly keys: Readonly<Record<Outcome, number>>;
   readonly indexes: Readonly<Record<Outcome, number>>;
   /** See `LossWatcher`. */
@@ -127,10 +149,14 @@ class UndoRun {
   #follower: Follower | null = null;
   #lost: LostKeys | null = null;
   #window: Window | null = null;
+  readonly #candidates: Candidates;
+  /** Whether the losses of this candidate are restored. */
+  #isMeant = (_candidate: number): boolean => true;
   #isRestoring = false;
 
   constructor(options: UndoOptions) {
     this.#options = options;
+    this.#candidates = new Candidates(options.only);
     this.#run = drawWriter(options.random);
     this.#waits = new Waits(options.clock);
     this.#link = new BucketLink({ ...options, bucket: DEFAULT_BUCKET, access: {} }, options);
@@ -142,7 +168,8 @@ class UndoRun {
   }
 
   *run(): Steps<UndoReport> {
-    const { objects, scope, cluster, onEvent } = this.#options;
+    const { objects, scope, cluster, losses, untilMs, onEvent } = this.#options;
+    assert(losses === 'deletions' || untilMs !== null, 'changes are undone only in a window with an end');
     // A wrong address or password fails here, and at once.
     requireSuccess(yield* this.#link.exchange({ commands: [['PING']] }));
     const cut = cluster === 'same' ? yield* this.#takeCut() : null;
@@ -162,6 +189,7 @@ class UndoRun {
     const following = yield* this.#takeBase(history, start, indexes);
     const { follower, watcher, window } = following;
     const isCurrent = yield* this.#catchUp(following, history, start);
+    const otherCandidates = start.until === null ? this.#choose(start) : 0;
     const { closedBy } = window;
     const isEarlier = closedBy !== null && (cut === null || closedBy.index <= indexOf(cut, closedBy.group));
     if (cut === null) yield* this.#sign([...replayOf(follower).groups.keys()]);
@@ -175,6 +203,7 @@ class UndoRun {
       new Restorer({
         ...this.#options,
         log,
+        isCurrent,
         lost: following.lost,
         link: this.#link,
         writes: this.#writes,
@@ -187,9 +216,10 @@ class UndoRun {
     const restorer = follows ? yield* this.#restoreWhileFollowing(following, restorerOf) : restorerOf(null);
     if (!follows) yield* this.#restoreKeys(following.lost, restorer, null);
     else if (indexes.all.length > 0) assertNoGap(yield* this.#followToPresent(following));
-    for (const index of indexes.all) yield* restorer.restoreIndex(index);
+    for (const index of indexes.all) if (this.#isMeant(index.candidate)) yield* restorer.restoreIndex(index);
     yield* this.#writes.close();
     return {
+      otherCandidates,
       keys: restorer.keys,
       indexes: restorer.indexes,
       shortLived: watcher.shortLived,
@@ -208,6 +238,15 @@ class UndoRun {
     if (follower !== null) yield (done) => follower.close(() => done(null));
   }
 
+  /** Returns how many candidates it has left out. @throws AmbiguousUndo */
+  #choose({ at }: Start): number {
+    const candidates = this.#candidates;
+    const chosen = candidates.choose(at);
+    if (chosen === null) throw new AmbiguousUndo(candidates);
+    this.#isMeant = (candidate) => chosen.has(candidate);
+    return candidates.all.length + candidates.further - chosen.size;
+  }
+
   *#takeBase(source: Source, start: Start, indexes: LostIndexes): Steps<Following> {
     const { directory, conflicts, onEvent } = this.#options;
     const onWarning = (message: string): void => onEvent({ type: 'warning', message });
@@ -219,6 +258,7 @@ class UndoRun {
       run: this.#run,
       lost,
       indexes,
+      candidates: this.#candidates,
       bursts: start.bursts,
       copyPrefix,
       onProgress: () => onEvent({ type: 'searching', keys: lost.count }),
@@ -265,7 +305,7 @@ class UndoRun {
         'GAP',
         `nothing tells what has happened after ${formatTime(follower.moment?.timeMs ?? 0)}: ${gap.gap}. With --accept-gap, every key of that time that is missing now comes back as it was then, also if it was deleted on purpose`,
       );
-    yield* watcher.loseAll(replayOf(follower), window);
+    yield* watcher.loseAll(replayOf(follower), window, follower.moment?.timeMs ?? 0);
     return false;
   }
 
@@ -327,7 +367,8 @@ class UndoRun {
       const page = lost.pageAfter(last);
       if (page.length === 0) return;
       last = page[page.length - 1];
-      yield* restorer.restore(page);
+      const meant = page.filter(({ candidate }) => this.#isMeant(candidate));
+      if (meant.length > 0) yield* restorer.restore(meant);
       keys += page.length;
       this.#options.onEvent({ type: 'restoring', keys, of: lost.count });
     }

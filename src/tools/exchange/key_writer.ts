@@ -49,13 +49,17 @@ export type KeyOutcome = 'written' | 'kept' | 'abandoned' | { readonly refusal: 
 export interface WholeKey {
   readonly bucket: string;
   readonly key: Uint8Array;
-  readonly ifPresent: 'keep' | 'replace';
+  /** `ask the log` replaces the one revision that the log names. */
+  readonly ifPresent: 'keep' | 'replace' | 'ask the log';
 }
+
+/** The index in the key's shard up to which nobody has touched the missing key, or the revision that may be replaced. */
+export type Untouched = number | { readonly revision: number } | 'touched';
 
 /** What a caller knows that follows the cluster's log. */
 export interface FollowedLog<Key> {
-  /** The index in the key's shard up to which nobody has touched the key. Null if only its absence counts. */
-  untouchedUntil(key: Key): number | 'touched' | null;
+  /** Null if only its absence counts. */
+  untouchedUntil(key: Key): Untouched | null;
   /** Waits until it knows all writes so far. Returns false once `startMs` is too long ago. */
   catchUp(startMs: number): Steps<boolean>;
   nowMs(): number;
@@ -212,7 +216,7 @@ export class KeyWriter<Key extends WholeKey> {
     }
   }
 
-  /** Call it for keys whose guards have failed though they are absent. It refuses them if that has gone on for too long. */
+  /** Call it for keys of which only the log can tell why their guards have failed. It refuses them if that has gone on for too long. */
   *#catchUp(outdated: readonly Pending<Key>[], startMs: number): Steps<void> {
     const { log } = this.#options;
     assert(log !== undefined, 'a failed guard has a key that exists');
@@ -245,6 +249,7 @@ export class KeyWriter<Key extends WholeKey> {
     if (whole.ifPresent === 'replace') return null;
     const index = this.#options.log?.untouchedUntil(whole) ?? null;
     if (typeof index === 'number') return ['ABSENT', whole.key, 'SINCE', String(index)];
+    if (typeof index === 'object' && index !== null) return ['REV', whole.key, '=', String(index.revision)];
     if (index === 'touched') pending.outcome = 'kept';
     return index === 'touched' || (isPlainString(pending) && pending.temporary === null)
       ? null
@@ -270,7 +275,8 @@ export class KeyWriter<Key extends WholeKey> {
     if (typeof reply === 'string') return reply;
     const { holds, results } = reply;
     if (!holds) {
-      for (const [at, pending] of guarded.entries()) if (integerOf(results[at]) > 0) pending.outcome = 'kept';
+      for (const [at, pending] of guarded.entries())
+        if (pending.whole.ifPresent === 'keep' && integerOf(results[at]) > 0) pending.outcome = 'kept';
       return null;
     }
     let at = 0;
