@@ -3,7 +3,7 @@
 import { expiryIn } from './commands/keys.ts';
 import { EMPTY, type Stream } from './commands/stream_content.ts';
 import { type Database, nameOf, type Stored } from './database.ts';
-import type { Expected } from './reply.ts';
+import { type Expected, Refusal } from './reply.ts';
 import type { Arguments } from './syntax.ts';
 import type { Parsed } from './table.ts';
 
@@ -14,6 +14,7 @@ interface KeyChange {
   readonly after: Stored | undefined;
   readonly key: string;
   readonly db: Database;
+  readonly answer: Expected;
 }
 
 type Rule = readonly [verbs: RegExp, names: string | ((change: KeyChange, verb: string) => string)];
@@ -52,11 +53,11 @@ const RULES: readonly Rule[] = [
   [/^JINCR$/, 'json.numincrby'],
   [
     /^TS\.MADD$/,
-    ({ args, key }) =>
-      args
-        .all('key')
-        .map((one) => (one === key ? 'ts.add' : ''))
-        .join(' '),
+    // A rule may have written a key whose own samples were all refused.
+    ({ args, key, answer }) => {
+      const own = (answer as readonly Expected[]).filter((_one, at) => args.all('key')[at] === key);
+      return own.every((one) => one instanceof Refusal) ? '' : 'ts.add '.repeat(own.length);
+    },
   ],
   [/^TS\..*RULE$/, ({ args, key }, verb) => `${verb}:${key === args.one('source') ? 'src' : 'dest'}`],
   [/^(BF|CF|CMS|TOPK|TDIGEST)\./, ''],
@@ -111,7 +112,7 @@ export function runWithEvents({ row, args, keys }: Parsed, db: Database): Expect
     const after = draft.written(nameOf(database, key));
     const isIdle = after === before;
     if (isIdle && !(after && key === keys[0] && (EVEN_IDLE.test(verb) || args.has('SETID')))) continue;
-    for (const name of namesOf(verb, { args, key, before, after, db })) {
+    for (const name of namesOf(verb, { args, key, before, after, db, answer })) {
       const flag = FLAGS.find(([names]) => names.test(name))?.[1] ?? name[0];
       draft.events?.push({ database, key, name, flag, isIdle });
     }

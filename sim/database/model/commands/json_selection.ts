@@ -21,7 +21,7 @@ export interface Place {
   readonly above: Place | null;
 }
 
-const SEGMENT = /\.{0,2}\[[^\]]+\]|\.{0,2}[\w*]/g;
+const SEGMENT = /\.{0,2}\[[^\]]+\]|\.{0,2}(?:\w+|\*)/g;
 const COMPARISON = /\s*(==|!=|<=|>=|=~|<|>)\s*/;
 const TERMS = ['@', '@', '@.a', '@.b', '@.*', '@..c', '@a', '$.a', '$.*'];
 const LITERALS = ['0', '1', '2', '-1', '0.5', '2.0', 'true', 'false', 'null', '"a"', "'v2'", '""'];
@@ -41,7 +41,7 @@ export function segmentsOf(path: string): string[] {
 
 /** The one name or index that the segment selects, or null if it may select several. */
 export function staticStepOf(segment: string): string | number | null {
-  const [, name, quoted, index] = /^\.?(?:(\w)|\[["'](\w)["']\]|\[(-?\d+)\])$/.exec(segment) ?? [];
+  const [, name, quoted, index] = /^\.?(?:(\w+)|\[["'](\w+)["']\]|\[(-?\d+)\])$/.exec(segment) ?? [];
   return name ?? quoted ?? (index === undefined ? null : Number(index));
 }
 

@@ -4,6 +4,7 @@ import { VECTOR_INDEX_EXCHANGE } from '../../../../../src/kinds/search/vector_in
 import type { Exporting } from '../../../../../src/protocol/kind_exchange.ts';
 import { DATABASES } from '../../../model/command.ts';
 import { stringOf } from '../../../model/commands/payloads.ts';
+import { SERIES_TYPE } from '../../../model/commands/series_content.ts';
 import { UNUSED } from '../../../model/commands/stream_producers.ts';
 import {
   CATALOGUE,
@@ -114,6 +115,9 @@ function readsOf(t: Talk, stored: Stored): readonly Words[] {
 
 /** Only RESTORE keeps pending ids whose entries were deleted, and nothing keeps idempotency ids. The model's own payloads have default settings, and no released entries. */
 function copiedOf(t: Talk, stored: Stored): Stored {
+  // RESTORE brings no rules.
+  if (stored.type === SERIES_TYPE && t.words[0] === 'DUMP')
+    return { ...stored, content: { ...stored.content, source: null, rules: [] } };
   if (stored.type !== 'stream') return stored;
   const { idempotency = UNUSED, ...content } = structuredClone(stored.content);
   for (const { pending } of content.groups.values())
