@@ -1,10 +1,19 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The package's public door. */
-export type { ChangeEvent, ChangePosition, DropEvent, KeyEvent } from './backup/changes/event.ts';
+
 export type { If } from './base/condition.ts';
 export { CorruptionError, DiskError, EnvelopeError, LimitError } from './base/errors.ts';
 export { changes } from './changes/changes.ts';
 export type { ChangesOptions } from './changes/changes_options.ts';
+export type {
+  ChangeEvent,
+  ChangePosition,
+  DefinitionEvent,
+  DropEvent,
+  KeyEvent,
+  SnapshotEndEvent,
+  StreamEvent,
+} from './changes/stream/event.ts';
 export {
   Client,
   ClientError,

@@ -19,6 +19,8 @@ export const PeerRevision = {
   FixedDeadlines: 22,
   /** Deadlines may lie in the far future. */
   FarDeadlines: 22,
+  /** An undo has commands for its marks, and groups note their deletions for it. */
+  UndoMarks: 22,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];

@@ -1,6 +1,7 @@
 /** The options of the library's `changes`. */
 import type { Signal } from '../base/node_types.ts';
 import type { AccessOptions } from '../client/seams.ts';
+import type { Included } from './stream/event.ts';
 
 /** Give either `node` or `backup`. */
 export interface ChangesOptions extends AccessOptions {
@@ -18,6 +19,8 @@ export interface ChangesOptions extends AccessOptions {
   /** Default: all. */
   readonly buckets?: readonly string[];
   readonly prefixes?: readonly (string | Uint8Array)[];
+  /** Further events, which have no key. */
+  readonly include?: readonly Included[];
   /** Closes everything. The iterator then throws the signal's reason. */
   readonly signal?: Signal;
   /** Gets each failure to reach the source, which is retried. By default, one that lasts becomes a warning of the process. */

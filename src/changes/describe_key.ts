@@ -1,6 +1,7 @@
 /** Names an event's key in a message. */
-import type { KeyEvent } from '../backup/changes/event.ts';
+
 import { escapeBytes } from '../display/escape.ts';
+import type { KeyEvent } from './stream/event.ts';
 
 const KEY_BYTES_SHOWN = 200;
 

@@ -5,10 +5,11 @@
  * The lines are written straight into bytes: joining strings took 4 µs for a small SET, mostly to decode its key and values and
  * to flatten the result.
  */
-import type { ChangeEvent } from '../backup/changes/event.ts';
+
 import { copyRange, utf8 } from '../codec/bytes.ts';
 import type { MemberChange, MemberFields } from '../protocol/kind_changes.ts';
 import { formatField } from '../tools/exchange/json_format.ts';
+import type { StreamEvent } from './stream/event.ts';
 
 /** Every line begins with this. */
 export const LINE_START = '{"id":"';
@@ -63,7 +64,7 @@ export class LineEncoder {
   readonly #type = new Piece<string, string>((type, cause) => `,"type":"${type}","cause":"${cause}"`);
 
   /** The result is valid until the next call. */
-  encode(events: readonly ChangeEvent[]): Buffer {
+  encode(events: readonly StreamEvent[]): Buffer {
     this.#length = 0;
     for (const event of events) this.#line(event);
     const lines = this.#buffer.subarray(0, this.#length);
@@ -71,7 +72,7 @@ export class LineEncoder {
     return lines;
   }
 
-  #line(event: ChangeEvent): void {
+  #line(event: StreamEvent): void {
     const { position, op } = event;
     this.#bytes(START);
     this.#ascii(event.id);
@@ -80,7 +81,7 @@ export class LineEncoder {
     this.#bytes(this.#time.of(event.timeMs, null));
     this.#ascii(event.transaction);
     this.#bytes(this.#opPiece(op).of(op, event.bucket));
-    if (op !== 'drop') {
+    if (event.key !== null) {
       this.#field(KEY, event.key);
       this.#bytes(this.#type.of(event.type, event.cause));
       if (event.before !== null) this.#field(BEFORE, event.before);
@@ -89,6 +90,9 @@ export class LineEncoder {
       if (event.expiresBeforeMs !== null) this.#ascii(`,"expires_before_ms":${event.expiresBeforeMs}`);
       if (event.expiresAtMs !== null) this.#ascii(`,"expires_at_ms":${event.expiresAtMs}`);
       if (event.continues) this.#ascii(',"continues":true');
+    } else if ('commands' in event) {
+      const commands = event.commands.map((words) => `{${formatField('words', words)}}`);
+      this.#text(`,"name":${JSON.stringify(event.name)},"commands":[${commands.join()}]`);
     }
     this.#ascii('}\n');
   }

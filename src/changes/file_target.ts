@@ -7,12 +7,12 @@ import { statSync, writeFileSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import type { ChangeEvent } from '../backup/changes/event.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Disk } from '../io/disk.ts';
 import { toDiskError } from '../io/node/disk_error.ts';
 import { tryFlock } from '../io/node/flock.ts';
 import { LINE_START, LineEncoder } from './event_json.ts';
+import type { StreamEvent } from './stream/event.ts';
 import type { Target } from './target.ts';
 
 const SEARCH_BYTES = 64 * 1024;
@@ -40,7 +40,7 @@ export class FileTarget implements Target {
     return new FileTarget(path, disk, await openFile(path, disk));
   }
 
-  async write(events: readonly ChangeEvent[]): Promise<void> {
+  async write(events: readonly StreamEvent[]): Promise<void> {
     await this.#followRotation();
     const { handle } = this.#file;
     try {
@@ -53,7 +53,7 @@ export class FileTarget implements Target {
     }
   }
 
-  flush(): Promise<void> {
+  onMoment(): Promise<void> {
     return this.#followRotation();
   }
 

@@ -1,7 +1,8 @@
 /** Tells when a stream that is to end by itself has written enough. */
-import type { ChangeStream } from '../backup/changes/change_stream.ts';
-import { decidedFinishes } from '../backup/changes/decided_finishes.ts';
+
 import type { OpenSource } from './open_source.ts';
+import type { ChangeStream } from './stream/change_stream.ts';
+import { decidedFinishes } from './stream/decided_finishes.ts';
 
 /** A running backup stores its next moment well within this time, and a cluster finishes a transaction. */
 const PATIENCE_MS = 10_000;
@@ -13,7 +14,7 @@ export class Goal {
   readonly #waitsForHalves: boolean;
   #caughtUpAtMs: number | null = null;
 
-  /** @param halves `ignore` if the caller ends them itself. */
+  /** @param halves `ignore` if the target completes them itself. */
   constructor(source: OpenSource, halves: 'wait' | 'ignore') {
     this.#source = source;
     this.#waitsForHalves = halves === 'wait';

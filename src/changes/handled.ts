@@ -1,6 +1,6 @@
 /** Tells a repeated event from a new one. Ids ascend within a shard, but a repeat may interleave the shards differently. */
-import type { ChangeEvent } from '../backup/changes/event.ts';
-import { compareIds } from '../backup/changes/event_id.ts';
+import type { StreamEvent } from './stream/event.ts';
+import { compareIds, placeOf } from './stream/event_id.ts';
 
 /** The id of each shard's last event. */
 export type LastIds = Readonly<Record<string, string>>;
@@ -16,7 +16,7 @@ export class Handled {
     return Object.fromEntries(this.#last);
   }
 
-  has({ position, id }: ChangeEvent): boolean {
+  has({ position, id }: StreamEvent): boolean {
     return this.#reaches(String(position.shard), id);
   }
 
@@ -24,7 +24,15 @@ export class Handled {
     return [...other.#last].every(([shard, id]) => this.#reaches(shard, id));
   }
 
-  add({ position, id }: ChangeEvent): void {
+  /** Whether it has an event of that history from after these indexes. */
+  isBeyond(history: string, positions: ReadonlyMap<number | null, number>): boolean {
+    return [...this.#last].some(([shard, id]) => {
+      const place = placeOf(id);
+      return place.history === history && place.index > (positions.get(JSON.parse(shard)) ?? 0);
+    });
+  }
+
+  add({ position, id }: StreamEvent): void {
     this.#last.set(String(position.shard), id);
   }
 

@@ -3,8 +3,7 @@
  * its last. A consumer may leave in the middle of a moment, where no checkpoint is possible, so the directory then gets the ids
  * of the handled events, and the next call skips those.
  */
-import type { Switch } from '../backup/changes/change_stream.ts';
-import type { ChangeEvent } from '../backup/changes/event.ts';
+
 import type { FollowerEvent } from '../backup/follower/follower.ts';
 import { parseAddresses } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
@@ -13,6 +12,8 @@ import { formatBytes } from '../display/figures.ts';
 import type { ChangesOptions } from './changes_options.ts';
 import { Handled, type LastIds } from './handled.ts';
 import { type OpenSource, openCluster, openHistory } from './open_source.ts';
+import type { Switch } from './stream/change_stream.ts';
+import { INCLUDED, type StreamEvent } from './stream/event.ts';
 import { StreamDirectory } from './stream_directory.ts';
 import { describeSwitch, StreamRun } from './stream_run.ts';
 import type { Target } from './target.ts';
@@ -24,11 +25,11 @@ const BYTES_PER_SECOND = 2 ** 26;
 class Handover implements Target {
   /** Replaced before the first write, by what the directory has. */
   handled = new Handled();
-  #write: { readonly events: readonly ChangeEvent[]; readonly done: () => void } | null = null;
+  #write: { readonly events: readonly StreamEvent[]; readonly done: () => void } | null = null;
   #isClosed = false;
   #wake = (): void => {};
 
-  write(events: readonly ChangeEvent[]): Promise<void> {
+  write(events: readonly StreamEvent[]): Promise<void> {
     return new Promise((done) => {
       this.#write = { events, done };
       this.#wake();
@@ -43,7 +44,7 @@ class Handover implements Target {
   }
 
   /** Waits for the next write. Null once the stream has ended. */
-  async next(): Promise<readonly ChangeEvent[] | null> {
+  async next(): Promise<readonly StreamEvent[] | null> {
     while (this.#write === null && !this.#isClosed)
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
@@ -57,7 +58,7 @@ class Handover implements Target {
   }
 }
 
-export async function* iterateChanges(options: ChangesOptions): AsyncGenerator<ChangeEvent, void, void> {
+export async function* iterateChanges(options: ChangesOptions): AsyncGenerator<StreamEvent, void, void> {
   options.signal?.throwIfAborted();
   const ending = new AbortController();
   const onAbort = (): void => ending.abort(options.signal?.reason);
@@ -91,7 +92,7 @@ export async function* iterateChanges(options: ChangesOptions): AsyncGenerator<C
 }
 
 async function run(options: ChangesOptions, target: Handover, signal: AbortSignal): Promise<void> {
-  const { from = 'snapshot', buckets = [], prefixes = [], data = null } = options;
+  const { from = 'snapshot', buckets = [], prefixes = [], include: included = [], data = null } = options;
   check(options);
   const filter = { buckets, prefixes: prefixes.map((one) => (typeof one === 'string' ? utf8(one) : one)) };
   const start = from === 'snapshot' ? 'snapshot' : 'changes';
@@ -104,7 +105,17 @@ async function run(options: ChangesOptions, target: Handover, signal: AbortSigna
       if (done.keys > 0) process.emitWarning(describeSwitch(done));
     };
     try {
-      await new StreamRun({ source, directory, target, filter, start, signal, onEvent, onSwitch }).run();
+      await new StreamRun({
+        source,
+        directory,
+        target,
+        filter,
+        included,
+        start,
+        signal,
+        onEvent,
+        onSwitch,
+      }).run();
     } finally {
       close();
       if (data !== null) await directory.save(target.handled.ids);
@@ -122,6 +133,7 @@ function check({
   from,
   buckets,
   prefixes,
+  include = [],
   data,
 }: ChangesOptions): void {
   const refuse = (why: string): never => {
@@ -134,6 +146,8 @@ function check({
     refuse('history, encryptionKeyFile and a date in from need backup, not node');
   if (!Array.isArray(buckets ?? []) || !Array.isArray(prefixes ?? []))
     refuse('buckets and prefixes are arrays');
+  if (!Array.isArray(include) || !include.every((one) => INCLUDED.includes(one)))
+    refuse(`include is an array of some of ${INCLUDED.join(', ')}`);
   if (data?.trim() === '') refuse('data is empty: name a directory, or leave it out');
 }
 

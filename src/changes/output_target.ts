@@ -1,9 +1,9 @@
 /** JSON Lines on standard output. A slow reader makes the stream wait. */
 import { fdatasync, fstatSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
-import type { ChangeEvent } from '../backup/changes/event.ts';
 import { attempt, toDiskError } from '../io/node/disk_error.ts';
 import { LineEncoder } from './event_json.ts';
+import type { StreamEvent } from './stream/event.ts';
 import type { Target } from './target.ts';
 
 const NAME = 'standard output';
@@ -23,7 +23,7 @@ export class OutputTarget implements Target {
     output.on('error', () => {});
   }
 
-  async write(events: readonly ChangeEvent[]): Promise<void> {
+  async write(events: readonly StreamEvent[]): Promise<void> {
     const lines = this.#encoder.encode(events);
     // Node's stream for a file takes a short write, as on a full disk, for a whole one.
     if (this.#isFile) return attempt('append', NAME, () => writeFileSync(this.#output.fd, lines));

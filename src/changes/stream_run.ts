@@ -1,6 +1,5 @@
 /** Runs a change stream into a target, on this machine's disk and clock, until it is stopped or fails. */
-import { ChangeStream, type StreamStep, type Switch } from '../backup/changes/change_stream.ts';
-import type { ChangeFilter, Sink } from '../backup/changes/event.ts';
+
 import type { FollowerEvent } from '../backup/follower/follower.ts';
 import type { Source } from '../backup/follower/source.ts';
 import { counted } from '../base/counted.ts';
@@ -11,6 +10,8 @@ import { runToEnd } from '../io/node/run_to_end.ts';
 import type { Steps } from '../io/steps.ts';
 import type { RunBuilder } from '../lsm/run_builder.ts';
 import { DEFAULTS } from '../lsm/store_options.ts';
+import { ChangeStream, type Sink, type StreamStep, type Switch } from './stream/change_stream.ts';
+import type { ChangeFilter, Included } from './stream/event.ts';
 import type { StreamDirectory } from './stream_directory.ts';
 import type { Target } from './target.ts';
 
@@ -22,19 +23,17 @@ export interface RunOptions {
   readonly directory: StreamDirectory;
   readonly target: Target;
   readonly filter: ChangeFilter;
+  readonly included?: readonly Included[];
   readonly start: 'snapshot' | 'changes';
   /** Ends the run at once, with the signal's reason. The events since the last checkpoint come again in the next. */
   readonly signal: AbortSignal;
   readonly onEvent: (event: FollowerEvent) => void;
+  /** The stores get a quarter of it for their memtables. Default: as for a restore. */
+  readonly memoryBytes?: number;
   /** Without one, this thread writes the tables. */
   readonly runBuilder?: RunBuilder;
   /** Asked before each step. The run ends when it says so. */
   readonly isDone?: (stream: ChangeStream) => boolean;
-  /**
-   * If set, a run that is done also writes the rest of its half-written transactions. This is called first, and must make sure
-   * that no later run follows the source.
-   */
-  readonly endForGood?: () => Promise<void>;
   readonly onSwitch: (done: Switch) => void;
   /** Called after each step. */
   readonly onStep?: (step: StreamStep, stream: ChangeStream) => void;
@@ -71,13 +70,15 @@ export class StreamRun {
       onStep,
       onSwitch,
       runBuilder,
+      memoryBytes,
       isDone,
-      endForGood,
+      included = [],
     } = this.#options;
     const run = <Value>(steps: Steps<Value>): Promise<Value> =>
       runToEnd(steps, () => (signal.aborted || this.#isStoppedEarly ? new Error('stopped') : null));
     const sink: Sink = {
       write: (events) => awaiting(() => target.write(events), signal),
+      ...(target.onMoment && { onMoment: (view) => awaiting(async () => target.onMoment?.(view), signal) }),
       confirm: () => awaiting(() => target.confirm(), signal),
     };
     // A replay by itself never reclaims dead bytes, since a restore is soon over.
@@ -90,9 +91,11 @@ export class StreamRun {
         ChangeStream.open({
           ...seams,
           directory: directory.path,
+          ...(memoryBytes && { memtablesBytes: memoryBytes / 4 }),
           source,
           sink,
           filter,
+          included,
           start,
           onEvent,
           onSwitch,
@@ -102,13 +105,9 @@ export class StreamRun {
       while (!this.#isStopped && !isDone?.(stream)) {
         signal.throwIfAborted();
         const step = await run(stream.next(WAIT_MS));
-        if (step !== 'none') await run(awaiting(async () => target.flush?.(), signal));
         onStep?.(step, stream);
       }
       await run(stream.checkpoint());
-      if (this.#isStopped || endForGood === undefined) return;
-      await endForGood();
-      await run(stream.endTransactions());
     } catch (error) {
       signal.throwIfAborted();
       if (!this.#isStoppedEarly) throw error;

@@ -1,16 +1,17 @@
 /** Where the events of a change stream go: a sink with promises, and the retries that those over a network share. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ChangeEvent } from '../backup/changes/event.ts';
+import type { StreamEvent } from './stream/event.ts';
+import type { MomentView } from './stream/moment_view.ts';
 import type { StreamDirectory } from './stream_directory.ts';
 
 const FIRST_PAUSE_MS = 100;
 const PAUSE_MS_MAX = 5000;
 
 export interface Target {
-  /** Takes the next events, in order. It may hold a bounded number back until `flush`. */
-  write(events: readonly ChangeEvent[]): Promise<void>;
-  /** Called between moments, and about once a second while nothing is written. */
-  flush?(): Promise<void>;
+  /** Takes the next events, in order. It may hold a bounded number back until `onMoment` or `confirm`. */
+  write(events: readonly StreamEvent[]): Promise<void>;
+  /** See `Sink`. */
+  onMoment?(view: MomentView): Promise<void>;
   /** Returns once the target cannot lose the written events unnoticed. The stream's position advances after that. */
   confirm(): Promise<void>;
   /** It may interrupt one of the other calls. */
@@ -24,6 +25,8 @@ export interface TargetContext {
   /** Gets each failure that is retried, and null after each success. */
   readonly onTrouble: (error: Error | null) => void;
   readonly warn: (message: string) => void;
+  /** Gets the number of keys that a long first step has looked at. */
+  readonly onProgress: (keys: number) => void;
 }
 
 /** A failure that may pass by itself, such as a server that is down. */

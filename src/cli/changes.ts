@@ -13,11 +13,12 @@ import { utf8 } from '../codec/bytes.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
 import { listOf, UsageError, type Values } from './args.ts';
 import { ChangesReport } from './changes_report.ts';
-import { chooseTarget } from './changes_target.ts';
+import { chooseTarget, includedOf } from './changes_target.ts';
 import { NOT_ALL_COPIED } from './exit_status.ts';
 import { openFollowerSource } from './follower_source.ts';
 import { given, givenPath } from './given.ts';
 import { allocateYoung, keepObjectsFast, spaceOutCollections } from './heap.ts';
+import { guardMemory } from './memory_guard.ts';
 import { localTime, parseTime } from './moment_time.ts';
 import { accessOf } from './security_flags.ts';
 
@@ -33,6 +34,10 @@ export async function runChanges(address: string, values: Values): Promise<void>
   spaceOutCollections();
   keepObjectsFast();
   allocateYoung();
+  const stopGuard = guardMemory({ isPressed: false }, () => ({
+    bytes: Number(values['memory-bytes']),
+    apartBytes: 0,
+  }));
   const command = new ChangesCommand(address, values);
   const onSignal = (): void => command.onSignal();
   for (const signal of SIGNALS) process.on(signal, onSignal);
@@ -40,6 +45,7 @@ export async function runChanges(address: string, values: Values): Promise<void>
     await command.run();
   } finally {
     for (const signal of SIGNALS) process.off(signal, onSignal);
+    stopGuard();
     setTimeout(() => process.exit(), EXIT_MS).unref();
   }
 }
@@ -81,7 +87,15 @@ class ChangesCommand {
         source = values.force === true ? openNoSource('apply') : await this.#openSource(directory, startMs);
       await this.#listen();
       const onTrouble = (error: Error | null): void => report.target.note(error);
-      const target = await chosen.open({ directory, signal, onTrouble, warn: (text) => report.say(text) });
+      const onProgress = (keys: number): void =>
+        report.progress.note(`setting the expiries: ${counted(keys, 'key')}`);
+      const target = await chosen.open({
+        directory,
+        signal,
+        onTrouble,
+        onProgress,
+        warn: (text) => report.say(text),
+      });
       this.#target = target;
       if (stage !== 'finished') await this.#follow(source, directory, target);
       if (this.#isSignalled) this.#onInterrupted();
@@ -118,8 +132,7 @@ class ChangesCommand {
 
   async #follow(source: OpenSource, directory: StreamDirectory, target: Target): Promise<void> {
     const [values, report] = [this.#values, this.#report];
-    const finished = values.finish === true && target instanceof RedisTarget ? target : null;
-    const goal = new Goal(source, finished ? 'ignore' : 'wait');
+    const goal = new Goal(source, target instanceof RedisTarget ? 'ignore' : 'wait');
     const run = new StreamRun({
       source: source.source,
       directory,
@@ -128,14 +141,15 @@ class ChangesCommand {
         buckets: listOf(values.bucket).map((name) => name.trim()),
         prefixes: listOf(values.prefix).map(utf8),
       },
+      included: includedOf(values),
       start: String(values.from).trim() === 'snapshot' ? 'snapshot' : 'changes',
       signal: this.#ending.signal,
+      memoryBytes: Number(values['memory-bytes']),
       runBuilder: new ThreadRunBuilder('auto'),
       onEvent: report.onEvent,
       onSwitch: (done) => report.say(describeSwitch(done)),
       onStep: (step, stream) => report.onStep(step, stream),
       ...(this.#endsByItself && { isDone: (stream) => goal.isReached(stream) }),
-      ...(finished && { endForGood: () => finished.beginEnding() }),
     });
     this.#run = run;
     this.#isFollowing = true;
@@ -155,8 +169,8 @@ class ChangesCommand {
   async #conclude(redis: RedisTarget): Promise<void> {
     const report = this.#report;
     if (this.#values.finish === true) {
-      await redis.finish((keys) => report.progress.note(`setting the expiries: ${counted(keys, 'key')}`));
-      report.say('finished: the keys in Redis have their true expiries, and it is no longer kept in step');
+      await redis.finish();
+      report.say('finished: Redis is no longer kept in step');
     }
     if (redis.omissions.length === 0) return;
     report.say(['not everything was copied; the first of each sort:', ...redis.omissions].join('\n  '));

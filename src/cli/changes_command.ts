@@ -30,11 +30,15 @@ export const CHANGES_COMMAND: Subcommand = {
     ),
     bucket: { ...textOption('NAME', 'Only this bucket; may be repeated'), repeats: true },
     prefix: { ...textOption('PREFIX', 'Only keys that start with this; may be repeated'), repeats: true },
+    include: {
+      ...textOption('EVENTS', 'Further events: indexes, functions, snapshot-end; may be a list'),
+      repeats: true,
+    },
     once: { type: 'flag', description: 'End when the target has all that the source had at the start' },
     overwrite: { type: 'flag', description: 'Begin although Redis has keys' },
     finish: {
       type: 'flag',
-      description: "Catch up, give Redis' keys their true expiries, and stop keeping it in step for good",
+      description: 'Catch up, and stop keeping Redis in step for good',
     },
     force: { type: 'flag', description: 'With --finish: do not catch up, because the source is lost' },
     ...TO_FLAGS,
@@ -44,6 +48,11 @@ export const CHANGES_COMMAND: Subcommand = {
       'How the user in the URL logs in to Kafka',
       'scram-sha-512',
     ),
+    'to-schemas': {
+      type: 'flag',
+      description: 'Give each message to Kafka its schema, as Kafka Connect expects',
+    },
+    'memory-bytes': bytes(2 ** 29, 2 ** 28, 2 ** 40, 'The memory that the process keeps to'),
     history: textOption('NAME', 'Which history, if several clusters were backed up to SOURCE'),
     'encryption-key-file': textOption('FILE', "Holds the key of a history's objects"),
     'bytes-per-second': bytes(2 ** 26, 1024, 2 ** 40, "How fast a cluster's tables are fetched"),

@@ -1,7 +1,8 @@
 /** What `envelopedb changes` tells its operator on standard error, and its supervisor at the admin port. */
-import type { ChangeStream, StreamStep } from '../backup/changes/change_stream.ts';
+
 import type { FollowerEvent } from '../backup/follower/follower.ts';
 import { counted } from '../base/counted.ts';
+import type { ChangeStream, StreamStep } from '../changes/stream/change_stream.ts';
 import { TroubleNotes } from '../changes/trouble_notes.ts';
 import { formatMs } from '../display/figures.ts';
 import { localTime } from './moment_time.ts';

@@ -2,6 +2,7 @@ import { FileTarget } from '../changes/file_target.ts';
 import { parseKafkaUrl } from '../changes/kafka/kafka_url.ts';
 import { OutputTarget } from '../changes/output_target.ts';
 import { RedisTarget } from '../changes/redis/redis_target.ts';
+import { INCLUDED, type Included } from '../changes/stream/event.ts';
 import type { Target, TargetContext } from '../changes/target.ts';
 import { parseRedisUrl } from '../tools/exchange/from_redis/redis_url.ts';
 import { listOf, UsageError, type Values } from './args.ts';
@@ -33,6 +34,11 @@ export function chooseTarget(values: Values): ChosenTarget {
     throw new UsageError('--to takes a file, kafka://HOST:PORT/TOPIC, redis://HOST:PORT, or -');
   if (!isRedis) refuse(values, ['overwrite', 'finish'], 'redis://');
   if (!isKafka && values['to-sasl'] !== 'scram-sha-512') refuse(values, ['to-sasl'], 'kafka://');
+  if (!isKafka) refuse(values, ['to-schemas'], 'kafka://');
+  if (includedOf(values).length > 0 && (isRedis || values['to-schemas'] === true))
+    throw new UsageError(
+      `--include gives events without a key, which ${isRedis ? 'Redis' : 'a table'} cannot take`,
+    );
   if (!isKafka && !isRedis) refuse(values, Object.keys(TO_FLAGS), 'kafka:// or redis://');
   if (!isOutput && values.data === '')
     throw new UsageError('--to needs --data DIR, without which a restart would miss changes');
@@ -40,6 +46,17 @@ export function chooseTarget(values: Values): ChosenTarget {
   if (isRedis) return redisTarget(to, values);
   if (isOutput) return { sort: LINES, open: async () => new OutputTarget(process.stdout) };
   return { sort: LINES, open: ({ directory }) => FileTarget.open(to, directory.disk) };
+}
+
+/** @throws UsageError */
+export function includedOf(values: Values): Included[] {
+  return listOf(values.include)
+    .flatMap((list) => list.toLowerCase().match(/[^\s,]+/g) ?? [])
+    .map((name) => {
+      const known = INCLUDED.find((one) => one === name.replace('_', '-'));
+      if (known === undefined) throw new UsageError(`--include takes ${INCLUDED.join(', ')}, not '${name}'`);
+      return known;
+    });
 }
 
 function refuse(values: Values, names: readonly string[], scheme: string): void {
@@ -54,12 +71,16 @@ function kafkaTarget(url: string, values: Values): ChosenTarget {
   if (access.password !== undefined && access.user === undefined)
     throw new UsageError('a password for Kafka needs a user in the URL: kafka://USER@HOST:PORT/TOPIC');
   const mechanism = MECHANISMS[values['to-sasl'] as keyof typeof MECHANISMS];
+  const hasSchemas = values['to-schemas'] === true;
   return {
-    sort: `the Kafka topic ${place.value.topic}`,
+    sort: `the Kafka topic ${place.value.topic}${hasSchemas ? ' with schemas' : ''}`,
     async open(context) {
       // The client is large, so nothing else loads it.
       const { KafkaTarget } = await import('../changes/kafka/kafka_target.ts');
-      return await KafkaTarget.open({ ...place.value, access, mechanism, version: version() }, context);
+      return await KafkaTarget.open(
+        { ...place.value, access, mechanism, hasSchemas, version: version() },
+        context,
+      );
     },
   };
 }

@@ -133,6 +133,13 @@ function lineOf(item: Listed): string {
       const advice = `undo --at ${time}${isOpen ? '' : ` --until ${localTime(afterMs)}`}${flag('bucket', bucket)}${flag('prefix', prefix)}`;
       return `deleted     ${keys} in ${describeBuckets(bucket)}, ${when}: ${item.isRestorable ? advice : NOT_KEPT}`;
     }
+    case 'write-burst': {
+      const { writes, bucket, fromMs, toMs, afterMs } = item;
+      const prefix = typedPrefix(item.prefix);
+      const keys = `${writes} times to keys${prefix === null ? '' : ` that begin with ${JSON.stringify(prefix)}`}`;
+      const advice = `undo --changed --at ${time} --until ${localTime(afterMs)}${flag('bucket', bucket)}${flag('prefix', prefix)}`;
+      return `wrote       ${keys} in ${describeBuckets(bucket)}, from ${localTime(fromMs)} to ${localTime(toMs)}: ${item.isRestorable ? advice : NOT_KEPT}`;
+    }
   }
 }
 
@@ -147,7 +154,7 @@ function typedPrefix(prefix: Uint8Array): string | null {
 }
 
 function itemAsJson({ timeMs, ...item }: Listed): string {
-  if (item.type === 'burst') {
+  if (item.type === 'burst' || item.type === 'write-burst') {
     const { prefix, fromMs, toMs, afterMs, ...rest } = item;
     const [time, until, from, to] = [timeMs, afterMs, fromMs, toMs].map(localTime);
     return JSON.stringify({ ...rest, ...jsonField('prefix', prefix), time, until, from, to });

@@ -2,10 +2,10 @@
 
 import { hostname, tmpdir } from 'node:os';
 import { CLOCK_DIFFERENCE_MS_MAX } from '../backup/cluster/cut_taker.ts';
-import { Scope } from '../backup/undo/scope.ts';
-import { AmbiguousUndo, type UndoEvent, type UndoOptions, undo } from '../backup/undo/undo.ts';
 import { DiskError, toError } from '../base/errors.ts';
 import { plainName } from '../base/follower_report.ts';
+import { Scope } from '../changes/undo/scope.ts';
+import { AmbiguousUndo, type UndoEvent, type UndoOptions, undo } from '../changes/undo/undo.ts';
 import { seamsFor } from '../client/seams.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { NodeClock } from '../io/node/clock.ts';

@@ -1,9 +1,9 @@
 /** Prints what an undo has found: counts with some examples, or as JSON every conflict and refusal and then the counts. */
 
-import type { Candidate } from '../backup/undo/candidates.ts';
-import { type Finding, OUTCOMES, type Outcome } from '../backup/undo/restorer.ts';
-import type { AmbiguousUndo, UndoOptions, UndoReport } from '../backup/undo/undo.ts';
 import { counted } from '../base/counted.ts';
+import type { Candidate } from '../changes/undo/candidates.ts';
+import { type Finding, OUTCOMES, type Outcome } from '../changes/undo/restorer.ts';
+import type { AmbiguousUndo, UndoOptions, UndoReport } from '../changes/undo/undo.ts';
 import { escapeName } from '../display/escape.ts';
 import { jsonField } from './history_words.ts';
 import { localTime } from './moment_time.ts';

@@ -115,10 +115,8 @@ export class Waiters {
     }
   }
 
-  /** Notices the two writes whose keys the state machine does not report. */
+  /** Notices the write whose keys the state machine does not report. */
   onApplied(write: Write): void {
-    if (this.#lines.size === 0) return;
-    if (write.type === 'set') this.#onKeyWritten(storeKey(write.bucket, write.key));
     if (write.type !== 'delete-range') return;
     for (const line of this.#allLines())
       if (line.bucket === write.bucket && isWithin(write, line.key)) this.#planTrial(line);

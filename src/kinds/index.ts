@@ -42,6 +42,7 @@ import { KEY_SIZES } from './keyspace/key_sizes.ts';
 import { KEYS } from './keyspace/keys.ts';
 import { NOTIFICATIONS } from './keyspace/notifications.ts';
 import { SCANS } from './keyspace/scans.ts';
+import { UNDO_COMMANDS } from './keyspace/undo_commands.ts';
 import { LIST } from './list/index.ts';
 import { dumpCommand } from './rdb/dump.ts';
 import { installModuleFormat } from './rdb/module_format.ts';
@@ -106,6 +107,7 @@ const ALL: readonly Kind[] = [
       RESTORE_PACKED,
       RESTORE_PENDING,
       KEY_SIZES,
+      ...UNDO_COMMANDS,
     ],
   },
   SEARCH,

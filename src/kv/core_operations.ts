@@ -1,11 +1,12 @@
 /** The operations that belong to no kind: transactions, sessions, batches, drops, ticks, feeds, scripts and membership. */
 
 import { PeerRevision } from '../base/peer_revision.ts';
+import { recorderOf } from './changes/recorder.ts';
 import { eraseBuckets } from './expiry/erase.ts';
 import { pruneExpiryIndex } from './expiry/expiry_index.ts';
 import { noteJumps, restoreDeadlines, startRestoring } from './expiry/restore_deadlines.ts';
 import { SWEPT_BYTES_PER_KEY, sweep } from './expiry/sweep.ts';
-import { ChangeKind } from './journal.ts';
+import { endLapsedUndos } from './expiry/undo_leases.ts';
 import type { ApplyContext, Operation } from './operations/operation.ts';
 import {
   answersValues,
@@ -18,11 +19,12 @@ import {
 } from './operations/operation.ts';
 import { editsField, nested } from './operations/request_codec.ts';
 import { guardsField, pointsField } from './operations/transaction_fields.ts';
-import { bucketPrefix, bucketRange, storeKey, userRange } from './records/key_space.ts';
+import { noteDrop } from './records/deletion_notes.ts';
+import { bucketRange, storeKey } from './records/key_space.ts';
 import { saveTime } from './records/wall_time.ts';
 import { OK } from './requests/answers.ts';
 import * as field from './requests/field_codecs.ts';
-import type { RequestOf, ScriptLane } from './requests/request.ts';
+import type { RequestOf, ScriptLane, Write } from './requests/request.ts';
 import type { Result } from './requests/result.ts';
 import { sweepForeignKeys } from './shard/split.ts';
 import { applyPackedWrites } from './transactions/packed_writes.ts';
@@ -61,23 +63,23 @@ export const CORE_OPERATIONS: readonly Operation[] = [
     peerRevision: ({ success, failure }) =>
       Math.max(highestPeerRevision(success), highestPeerRevision(failure)),
     answersValues: ({ success, failure }) => success.some(answersValues) || failure.some(answersValues),
-    apply: ({ keys, store }, transaction) => runTransaction(keys, transaction, store.watcher),
+    apply: ({ keys }, transaction) => runTransaction(keys, transaction),
   }),
   operation('packed-writes', {
     is: 'other-write',
     fields: { guards: guardsField, chunks: field.list(field.bytes), peerRevision: field.number },
     peerRevision: ({ peerRevision }) => peerRevision,
-    apply: ({ keys, store }, packed) => applyPackedWrites(keys, packed, store.watcher),
+    apply: ({ keys }, packed) => applyPackedWrites(keys, packed),
   }),
   operation('drop-bucket', {
     is: 'large-write',
     fields: { bucket: field.text },
-    apply: (applying, { bucket }) => drop(applying, bucket),
+    apply: (applying, write) => drop(applying, write, write.bucket),
   }),
   operation('drop-all', {
     is: 'large-write',
     fields: {},
-    apply: (applying) => drop(applying, null),
+    apply: (applying, write) => drop(applying, write, null),
   }),
   operation('session-open', {
     is: 'other-write',
@@ -196,10 +198,10 @@ export const CORE_OPERATIONS: readonly Operation[] = [
 ];
 
 /** @param bucket Null: all buckets of clients. */
-function* drop({ store, keys, journal }: ApplyContext, bucket: string | null): Work<Result> {
-  if (store.watcher !== undefined) yield* store.watcher.beforeDrop(bucket);
+function* drop({ store, keys }: ApplyContext, write: Write, bucket: string | null): Work<Result> {
+  yield* recorderOf(keys)?.noteDrop(keys, write, [bucket]) ?? [];
   eraseBuckets(store, keys, bucket);
-  journal.add(keys.revision, ChangeKind.Drop, bucket === null ? userRange.gte : bucketPrefix(bucket));
+  noteDrop(store, keys.state, bucket, keys.revision);
   return OK;
 }
 
@@ -233,8 +235,9 @@ export function* applyTick(
     pruneFrom === undefined
       ? restored
       : { type: 'value', value: pruneExpiryIndex(store, keys, pruneFrom, expired) };
-  sweep(store, keys, applying.journal, sweptBytesPerKey);
+  sweep(store, keys, sweptBytesPerKey);
   sweepForeignKeys(applying);
+  endLapsedUndos(applying);
   for (const follower of store.followers) if (follower.catchUp) yield* follower.catchUp();
   if (merges === true) for (const follower of store.followers) if (follower.merge) yield* follower.merge();
   return result;

@@ -1,14 +1,13 @@
 /** A DEL that is a log entry of its own. Damaged keys cannot be counted, but they are deleted all the same: every replica must write the same. */
 
 import { byteTextOf } from '../codec/byte_text.ts';
-import { sendsEvents } from './events/event_flags.ts';
-import { runWithEvents } from './events/key_events.ts';
+import { eventRecorderOf, runWithEvents } from './changes/key_events.ts';
 import { keysOf } from './operations/operation.ts';
 import type { DamageGuard } from './reads/stepped_reads.ts';
 import type { LiveKeys } from './records/live_keys.ts';
 import type { RequestOf } from './requests/request.ts';
 import { errorResult, type Result } from './requests/result.ts';
-import { eachKey } from './slices.ts';
+import { eachKey, type ResultOrWork } from './slices.ts';
 import type { Work } from './work.ts';
 
 /** @param guarded Null if nobody wants the count, which spares the lookups. */
@@ -16,9 +15,10 @@ export function deleteKeys(
   keys: LiveKeys,
   write: RequestOf<'delete'>,
   guarded: DamageGuard | null,
-): Work<Result> {
-  if (!sendsEvents(keys.state)) return deleteEach(keys, write, guarded);
-  return runWithEvents(keys, write, keysOf(write), () => deleteEach(keys, write, guarded));
+): ResultOrWork {
+  const recorder = eventRecorderOf(keys);
+  if (recorder === null) return deleteEach(keys, write, guarded);
+  return runWithEvents(recorder, keys, write, keysOf(write), () => deleteEach(keys, write, guarded));
 }
 
 function* deleteEach(

@@ -12,15 +12,32 @@ import type { CorruptionError } from '../base/errors.ts';
 import { witness } from '../base/witness.ts';
 import type { Index } from '../log/entry.ts';
 import { adopt, type EntryToApply } from './adopt.ts';
+import type { AppliedEntry } from './changes/change_record.ts';
+import {
+  ChangeKind,
+  DEFAULT_JOURNAL_LIMITS,
+  Journal,
+  type JournalLimits,
+  NO_JOURNAL,
+} from './changes/journal.ts';
+import { eventRecorderOf } from './changes/key_events.ts';
+import { Recorder } from './changes/recorder.ts';
+import { Stage } from './changes/stage.ts';
 import { deleteKeys } from './delete_keys.ts';
-import { sendsEvents } from './events/event_flags.ts';
+import { Draft } from './drafts/draft.ts';
 import { isWorthPruning } from './expiry/expiry_index.ts';
 import { loadIfReadable, loadState } from './expiry/sweep.ts';
-import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOURNAL } from './journal.ts';
-import { JournaledCells } from './journaled_cells.ts';
+import { hasLapsedUndo } from './expiry/undo_leases.ts';
 import { shardRefusal } from './operations/footprint.ts';
 import type { ApplyContext, ScanContext } from './operations/operation.ts';
-import { formOf, isCollectionScan, isPointWrite, operationOf, runPoint } from './operations/operation.ts';
+import {
+  formOf,
+  isCollectionScan,
+  isPointWrite,
+  operationOf,
+  runPoint,
+  runWrite,
+} from './operations/operation.ts';
 import { decodeWrite, type TimedWrite } from './operations/write_codec.ts';
 import { readFeed } from './reads/feed.ts';
 import { damageGuard, GuardedRead, PinnedRead, scanCollection } from './reads/stepped_reads.ts';
@@ -44,6 +61,7 @@ import {
   type Point,
   type PointRead,
   type Request,
+  type RequestOf,
   type ScriptLane,
   SYSTEM_BUCKET,
   type Write,
@@ -56,7 +74,6 @@ import type { OnPin } from './shard/pinned_store.ts';
 import { firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { StateBefore } from './state_before.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
-import { Draft } from './transactions/draft.ts';
 import { answerInLane } from './transactions/lanes.ts';
 import { loadSession, type SessionRecord } from './transactions/sessions.ts';
 
@@ -67,6 +84,10 @@ type Wanted = 'wanted' | 'not-wanted';
 
 type Started = Result | null | Work<Result | null>;
 
+function isPlainSet(entry: AppliedEntry): entry is AppliedEntry<RequestOf<'set'>> {
+  return entry.write.type === 'set';
+}
+
 export class StateMachine {
   /** The store without the wrappers that writes pass through. */
   readonly #base: KeyValueStore;
@@ -75,6 +96,9 @@ export class StateMachine {
   #state: MachineState;
   #keys: LiveKeys;
   #journal: Journal;
+  readonly #recorder: Recorder;
+  /** Null unless somebody reads records with values. */
+  readonly #stage: Stage | null;
 
   readonly #journalLimits: JournalLimits;
   readonly #before = new StateBefore();
@@ -90,7 +114,7 @@ export class StateMachine {
   onSystemChange: () => void = () => {};
   /** Called during an entry that has retired the group, or after a raft snapshot of a retired one. The callback must not write. */
   onRetirement: () => void = () => {};
-  /** Called during an entry for each store key that it writes, except by a plain SET. The callback must not read or write. */
+  /** Called during an entry for each store key that it writes. The callback must not read or write. */
   onKeyWritten: (key: Uint8Array) => void = () => {};
 
   /** The state machine's own records could not be read. It is unusable until `reload`. */
@@ -125,8 +149,20 @@ export class StateMachine {
     };
     this.#store = new Upkeep(digest === null ? store : new DigestedStore(store, digest), this.#state);
     this.#journal = new Journal(store.appliedIndex, journalLimits);
-    this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal, this), this.#state);
+    this.#stage = store instanceof Stage ? store : null;
+    this.#recorder = new Recorder(this.#store, { machine: this, onKey: this.#onKey, onEvent: null });
+    this.#keys = new LiveKeys(this.#recorder, this.#state);
+    this.useJournal(this.#journal);
   }
+
+  readonly #onKey = (key: Uint8Array, kind: ChangeKind): void => {
+    this.#journal.add(this.#store.appliedIndex, kind, key);
+    if (kind === ChangeKind.Key || kind === ChangeKind.Delete) this.onKeyWritten(key);
+  };
+
+  readonly #onEvent = (event: Uint8Array): void => {
+    this.#journal.events.add(this.#store.appliedIndex, ChangeKind.Key, event);
+  };
 
   /** Call it after a raft snapshot has replaced the store. */
   reload(): void {
@@ -221,7 +257,7 @@ export class StateMachine {
 
   /** Whether expired or dropped keys await deletion at this time, so that the leader should propose a `tick` entry. */
   isTickDue(groupMs: number): boolean {
-    return this.hasBacklog || this.#state.nextDueMs <= groupMs;
+    return this.hasBacklog || this.#state.nextDueMs <= groupMs || hasLapsedUndo(this.#state, groupMs);
   }
 
   /** Whether a tick would sweep anything even without advancing the time. */
@@ -286,7 +322,9 @@ export class StateMachine {
 
   useJournal(journal: Journal): void {
     this.#journal = journal;
-    this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal, this), this.#state);
+    this.#recorder.readers.onEvent = journal.isKept ? this.#onEvent : null;
+    this.#recorder.record = null;
+    this.#keys = new LiveKeys(this.#recorder, this.#state);
   }
 
   /** Whether stale entries of the expiry index take much of the disk. Reads a few keys. */
@@ -352,10 +390,10 @@ export class StateMachine {
       (retirement !== undefined && changesData(this.#keys.cells, write) ? retiredResult(retirement) : null);
     if (refusal !== null) return result === 'wanted' ? refusal : null;
 
+    const hasValues = this.#stage !== null && this.#askReader(this.#stage, timeMs, write);
     this.#moveTime(timeMs, write);
-    // Only `runPoint` and `deleteKeys` find events.
-    const mayShortcut = !sendsEvents(this.#state);
-    if (write.type === 'set' && mayShortcut) {
+    if (hasValues) return this.#finishEntry(write, runWrite(this.#applying(result), write), result);
+    if (write.type === 'set' && eventRecorderOf(this.#keys) === null) {
       const index = this.#keys.revision;
       let key: Uint8Array;
       if (write instanceof SetInPayload) {
@@ -366,21 +404,35 @@ export class StateMachine {
         key = lentStoreKey(write.bucket, write.key, 0, write.key.length);
         store.put(key, encodeStored(write.value, index, NEVER));
       }
-      this.#journal.add(index, ChangeKind.Key, key);
+      this.#recorder.note(key, ChangeKind.Key);
       if (store.needsSettling) return this.#finishEntry(write, OK, result);
       return result === 'wanted' ? OK : null;
     }
     const wanted = isCountedLate ? 'not-wanted' : result;
-    const started =
-      executed && mayShortcut ? adopt(this.#keys, executed, write) : this.#execute(write, wanted);
+    const started = executed ? adopt(this.#keys, executed, write) : this.#execute(write, wanted);
     if (isWork(started) || store.needsSettling) return this.#finishEntry(write, started, result);
     return this.#endEntry(write, started, result);
+  }
+
+  /** Returns whether the entry's commands get records with values. A split only moves keys. */
+  #askReader(stage: Stage, timeMs: number, write: Write): boolean {
+    const { reader } = stage;
+    const entry = { index: this.#keys.revision, timeMs, write, state: this.#state };
+    const isWanted =
+      reader?.onEntry(entry) === true &&
+      (isPlainSet(entry)
+        ? !reader.onPlainSet(entry)
+        : write.type !== 'shard-split' && write.type !== 'shard-adopt');
+    this.#recorder.values = isWanted ? { stage, reader } : null;
+    return isWanted;
   }
 
   #execute(write: Write, result: Wanted): ResultOrWork {
     if (write.type === 'delete')
       return deleteKeys(this.#keys, write, result === 'wanted' ? this.#guarded : null);
-    return isPointWrite(write) ? runPoint(this.#keys, write) : this.#write(write, result);
+    return isPointWrite(write)
+      ? runPoint(this.#keys, write)
+      : formOf(write).apply(this.#applying(result), write);
   }
 
   *#finishEntry(write: Write, started: ResultOrWork, result: Wanted): Work<Result | null> {
@@ -520,15 +572,14 @@ export class StateMachine {
     return new GuardedRead(read, this.#guarded);
   }
 
-  #write(write: Write, result: Wanted): ResultOrWork {
-    const applying: ApplyContext = {
+  #applying(result: Wanted): ApplyContext {
+    return {
       keys: this.#keys,
       store: this.#store,
       journal: this.#journal,
       isResultWanted: result === 'wanted',
       restartJournal: this.#restartJournal,
     };
-    return formOf(write).apply(applying, write);
   }
 
   /** The journal cannot list the keys of a deleted range, so feed readers must read all keys again. */

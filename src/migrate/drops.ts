@@ -3,15 +3,15 @@
  * A drop only writes markers. A tick prunes nothing, and counts the keys that it sweeps without their bytes.
  */
 
+import { recorderOf } from '../kv/changes/recorder.ts';
 import { applyTick } from '../kv/core_operations.ts';
 import { dropBucket, storedBuckets } from '../kv/expiry/sweep.ts';
-import { ChangeKind } from '../kv/journal.ts';
 import { type ApplyContext, type InAnyForm, OLD_FORM, operationOf } from '../kv/operations/operation.ts';
 import { unerasing } from '../kv/operations/write_codec.ts';
-import { bucketPrefix } from '../kv/records/key_space.ts';
 import { OK } from '../kv/requests/answers.ts';
 import type { Write } from '../kv/requests/request.ts';
-import type { ResultOrWork } from '../kv/slices.ts';
+import type { Result } from '../kv/requests/result.ts';
+import type { Work } from '../kv/work.ts';
 
 unerasing.convert = (write) => {
   const inner: InAnyForm = write.type === 'session-write' ? write.write : write;
@@ -19,15 +19,14 @@ unerasing.convert = (write) => {
   return write;
 };
 
-function apply(applying: ApplyContext, write: Write): ResultOrWork {
+function* apply(applying: ApplyContext, write: Write): Work<Result> {
   if (write.type === 'tick') {
     const { pruneFrom: _pruneFrom, ...tick } = write;
-    return applyTick(applying, tick, Number.POSITIVE_INFINITY);
+    return yield* applyTick(applying, tick, Number.POSITIVE_INFINITY);
   }
-  const { store, keys, journal } = applying;
-  for (const bucket of write.type === 'drop-bucket' ? [write.bucket] : storedBuckets(store)) {
-    dropBucket(keys, bucket);
-    journal.add(keys.revision, ChangeKind.Drop, bucketPrefix(bucket));
-  }
+  const { store, keys } = applying;
+  const buckets = write.type === 'drop-bucket' ? [write.bucket] : storedBuckets(store);
+  yield* recorderOf(keys)?.noteDrop(keys, write, buckets) ?? [];
+  for (const bucket of buckets) dropBucket(keys, bucket);
   return OK;
 }

@@ -92,7 +92,16 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'tools/exchange',
     'tools/inspect',
   ],
+  'changes/stream': [
+    ...['base', 'io', 'codec', 'log', 'lsm', 'kv', 'kinds', 'protocol', 'client', 'wire/backup', 'directory'],
+    ...['backup', 'tools/exchange'],
+  ],
+  'changes/undo': [
+    ...['base', 'io', 'codec', 'log', 'lsm', 'kv', 'kinds', 'protocol', 'client'],
+    ...['backup', 'tools/exchange', 'tools/inspect', 'changes/stream'],
+  ],
   standby: [
+    'changes/undo',
     'base',
     'io',
     'codec',
@@ -112,6 +121,8 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'backup',
   ],
   changes: [
+    'changes/stream',
+    'kv',
     'lsm',
     'base',
     'io',
@@ -148,6 +159,8 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'standby',
     'log',
     'changes',
+    'changes/stream',
+    'changes/undo',
     'tools/console',
     'tools/exchange',
     'lsm',
@@ -183,13 +196,15 @@ const CORE = [
   'protocol',
   'access',
   'backup',
+  'changes/stream',
+  'changes/undo',
   'standby',
   'wire/backup',
 ];
 
 /** The files that open a store or replay a log. No other may know what earlier releases stored. */
 const MAY_MIGRATE =
-  /\/(node_opening|host_group|engine|replay|restore_node|drops|inspect_segment|repair_members|repair_shards|salvage_group)\.ts$/;
+  /\/(node_opening|host_group|engine|replay|restore_node|drops|inspect_segment|repair_members|repair_shards|salvage_group|undo_marks)\.ts$/;
 
 interface SourceFile {
   readonly path: string;

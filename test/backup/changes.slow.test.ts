@@ -1,7 +1,8 @@
 /** What the events of the change stream say, and how the stream starts and resumes. */
 import { afterEach, expect, it } from 'vitest';
-import type { ChangeEvent, KeyEvent } from '../../src/backup/changes/event.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
+import { Handled } from '../../src/changes/handled.ts';
+import type { ChangeEvent, KeyEvent, StreamEvent } from '../../src/changes/stream/event.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { KINDS } from '../../src/kinds/index.ts';
 import { PLAIN } from '../../src/kv/records/stored_value.ts';
@@ -244,6 +245,63 @@ it('resumes a snapshot and the changes after a crash, and repeats only what foll
   changes.crash();
   expect(changes.start({ start: 'snapshot' }).take()).toEqual([repeated]);
 });
+
+it.each([1, 2])(
+  'tells of indexes, functions and the end of its snapshot if asked, with %i shards',
+  (shards) => {
+    const rig = new ShardRig(1);
+    if (shards > 1) rig.operate('SHARD SPLIT INTO 2');
+    const client = rig.client();
+    const code = "#!lua name=lib\nredis.register_function('f', function() return 1 end)";
+    client.pipeline('HSET a:1 t x', 'FT.CREATE old PREFIX 1 a: SCHEMA t TEXT', ['FUNCTION', 'LOAD', code]);
+    const [asking, plain] = [['indexes', 'functions', 'snapshot-end'] as const, []].map((included) =>
+      new ChangesRig(rig).start({ start: 'snapshot', included }),
+    );
+    client.pipeline(
+      ...[
+        'FT.ALIASADD alias old',
+        'FT.SYNUPDATE alias g x y',
+        'FUNCTION DELETE lib',
+        'FT.CREATE old SCHEMA t TAG',
+      ],
+      ...['MULTI', 'FT.CREATE new SCHEMA t TAG', 'SET k 1', 'FT.DROPINDEX new', 'EXEC', 'FLUSHALL'],
+    );
+    const events = asking.take() as StreamEvent[];
+    const notices = events.flatMap((event) => {
+      if (event.key !== null || event.op === 'drop') return [];
+      return 'commands' in event
+        ? `${event.op} ${event.name}: ${event.commands.map(([verb]) => show(verb))}`
+        : event.op;
+    });
+    const [ofLibrary, others] = [true, false].map((is) =>
+      notices.filter((one) => one.startsWith('library') === is),
+    );
+    expect(ofLibrary).toEqual(['library lib: FUNCTION', 'library lib: ']);
+    expect(others).toEqual([
+      ...['index old: FT.CREATE', 'snapshot-end', 'index old: FT.CREATE,FT.ALIASADD'],
+      ...[
+        'index old: FT.CREATE,FT.ALIASADD,FT.SYNUPDATE',
+        'index new: FT.CREATE',
+        'index new: ',
+        'index old: ',
+      ],
+    ]);
+    expect(
+      events.slice(
+        0,
+        events.findIndex(({ op }) => op === 'snapshot-end'),
+      ),
+    ).toHaveLength(3);
+    const handled = new Handled();
+    for (const event of events) {
+      expect(handled.has(event), event.id).toBe(false);
+      handled.add(event);
+    }
+    const idsOfWrites = (all: StreamEvent[]) =>
+      all.flatMap((one) => (one.key === null || one.op === 'snapshot' ? [] : one.id)).sort();
+    expect(idsOfWrites(plain.take())).toEqual(idsOfWrites(events));
+  },
+);
 
 it('takes no checkpoint after its sink has failed', () => {
   const { client, changes } = following();

@@ -4,10 +4,11 @@ import { RespReader } from '../../sim/database/explore/run/resp_reader.ts';
 import { bytesOf, describe, ErrorReply, type Reply, textOf } from '../../sim/database/model/reply.ts';
 import { encode } from '../../sim/database/world/audit/wire.ts';
 import { SimProcess } from '../../sim/env/process.ts';
-import { ChangeStream, type ChangeStreamOptions } from '../../src/backup/changes/change_stream.ts';
-import type { ChangeEvent, Sink } from '../../src/backup/changes/event.ts';
-import { commandsOf } from '../../src/backup/changes/event_commands.ts';
-import { compareIds } from '../../src/backup/changes/event_id.ts';
+import { ChangeStream, type ChangeStreamOptions, type Sink } from '../../src/changes/stream/change_stream.ts';
+import type { ChangeEvent } from '../../src/changes/stream/event.ts';
+import { commandsOf } from '../../src/changes/stream/event_commands.ts';
+import { compareIds } from '../../src/changes/stream/event_id.ts';
+import { MomentView } from '../../src/changes/stream/moment_view.ts';
 import { databaseOfBucket } from '../../src/protocol/databases.ts';
 import { ShardRig } from '../shards/rig.ts';
 import { runTool } from '../shards/tool_rig.ts';
@@ -25,7 +26,8 @@ export class ChangesRig extends FollowerRig {
   readonly batches: number[] = [];
   confirmed = 0;
   readonly sink: Sink = {
-    write: (events) => this.#later(() => this.batches.push(events.length) && this.events.push(...events)),
+    write: (events) =>
+      this.#later(() => this.batches.push(events.length) && this.events.push(...(events as ChangeEvent[]))),
     confirm: () =>
       this.#later(() => {
         this.confirmed = this.events.length;
@@ -58,6 +60,12 @@ export class ChangesRig extends FollowerRig {
     );
     if (this.stream.follower.moment === null) this.step();
     return this;
+  }
+
+  view(): MomentView {
+    const { replay, moment } = this.stream.follower;
+    if (replay === null || moment === null) throw new Error('the stream has no base');
+    return new MomentView(replay, moment, { buckets: [], prefixes: [] });
   }
 
   step(): string {

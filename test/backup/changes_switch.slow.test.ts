@@ -1,7 +1,7 @@
 /** A change stream goes on with a promoted standby. */
 import { describe, expect, it } from 'vitest';
-import type { Switch } from '../../src/backup/changes/change_stream.ts';
-import type { KeyEvent } from '../../src/backup/changes/event.ts';
+import type { Switch } from '../../src/changes/stream/change_stream.ts';
+import type { KeyEvent } from '../../src/changes/stream/event.ts';
 import { ByteClient, ChangesRig, EventCopy } from './changes_rig.ts';
 import { A, B, LOST, primary } from './standby_load.ts';
 import { StandbyRig } from './standby_rig.ts';

@@ -1,13 +1,10 @@
 /** `undo` puts back what was lost, and rolls back no write. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { SimProcess } from '../../sim/env/process.ts';
-import { signingCommand } from '../../src/backup/archiver/deletions.ts';
-import { authorsIn } from '../../src/backup/undo/entry_deletions.ts';
-import { Scope } from '../../src/backup/undo/scope.ts';
-import type { UndoEvent } from '../../src/backup/undo/undo.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
+import { Scope } from '../../src/changes/undo/scope.ts';
+import type { UndoEvent } from '../../src/changes/undo/undo.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { Write } from '../../src/kv/requests/request.ts';
 import { type ShardClient, ShardRig } from '../shards/rig.ts';
 import { HistoryRig } from './history_rig.ts';
 import { candidatesOf, runUndo } from './undo_rig.ts';
@@ -26,6 +23,7 @@ const FILL = [
   ...[1, 2, 3, 4, 5].map((id) => `XADD stream ${id}-1 f v`),
   'XGROUP CREATE stream group 0',
   'XREADGROUP GROUP group ann COUNT 2 STREAMS stream >',
+  'XDEL stream 1-1',
   'VADD vectors VALUES 2 0.5 1 a',
   'FT.SUGADD towns bonn 2',
   'SETBIT bitmap 200000000 1',
@@ -47,6 +45,7 @@ const READ = [
   'XRANGE stream - +',
   'XINFO GROUPS stream',
   'XPENDING stream group',
+  'XINFO STREAM stream',
   'PTTL stream',
   'VEMB vectors a',
   'FT.SUGGET towns b WITHSCORES',
@@ -424,21 +423,62 @@ it('leaves a lost key away that a later DEL or flush would have deleted', () => 
   expect(ask(client, 'KEYS *', 'LIST BUCKETS')).toEqual([['other'], ['default']]);
 });
 
-it("takes only the commands between its signatures for its own, if an entry has other clients' too", () => {
-  const set = (key: string): Write => ({ type: 'set', bucket: 'b', key: utf8(key), value: utf8('1') });
-  const sign = (kind: 'writes' | 'done'): Write => {
-    const [, key] = signingCommand({ kind, run: 'r' }, [0]);
-    return { type: 'delete', bucket: 'b', keys: [utf8(String(key))] };
-  };
-  const authors = authorsIn([
-    set('x'),
-    sign('writes'),
-    set('x'),
-    set('y'),
-    set('z'),
-    sign('done'),
-    set('z'),
-    set('w'),
+it('lists a burst of writes, whose line undoes them', () => {
+  const { rig, history, client } = following(2);
+  const prices = Array.from({ length: 120 }, (_none, at) => `price:${(37 * at) % 120}`);
+  const bursts = () => history.list().flatMap((item) => (item.type === 'write-burst' ? item : []));
+  for (const price of [5, 0]) {
+    client.pipeline(...prices.map((key) => `SET ${key} ${price}`), ...Array(200).fill('INCR hits:all'));
+    rig.run(4000);
+  }
+  expect(bursts().map(({ prefix, writes }) => `${Buffer.from(prefix)} ${writes}`)).toEqual([
+    'price: 120',
+    'price: 120',
   ]);
-  expect([...authors.values()].map((author) => author?.run)).toEqual([undefined, 'r', undefined, undefined]);
+  const { timeMs: atMs, afterMs: untilMs, prefix } = bursts()[1];
+  const options = { atMs, untilMs, scope: new Scope([], [prefix]), losses: 'changes' } as const;
+  expect([runUndo(rig, history, options).counts, client.ask('GET price:7')]).toEqual([
+    { restored: 120 },
+    '5',
+  ]);
+});
+
+it('needs no log after its own beginning, however much is written meanwhile', () => {
+  setTinySizes(['lost-page-keys']);
+  onTestFinished(() => setTinySizes([]));
+  const { rig, history, archiver, client, now } = following(1);
+  ask(client, 'MSET a 1 b 1 c 1 d 1 e 1');
+  const atMs = now();
+  ask(client, 'FLUSHALL');
+  // It outgrows the journal and the nodes' log.
+  const flood = Array.from({ length: 14 }, (_none, lot) => [
+    'DEL',
+    ...Array.from({ length: 10_000 }, (_also, at) => `${lot}-${at}`),
+  ]);
+  const onEvent = (event: UndoEvent): void => {
+    if (event.type !== 'restoring' || event.keys !== 2) return;
+    archiver.crash();
+    client.send('DEL e', ...flood);
+  };
+  const { counts, conflicts } = runUndo(rig, history, { atMs, onEvent }, () => client.poll());
+  expect([counts.restored, conflicts]).toEqual([4, ['e deleted']]);
+});
+
+it('reads the marks that an undo of 2.0.0 has left', () => {
+  const { rig, history, client, now } = following(1);
+  const mark = (kind: string): string => `DEL {a}envelopedb-undo-${kind}:old`;
+  ask(client, 'MSET restored 1 lost 1 later 1');
+  const atMs = now();
+  ask(client, 'DEL restored lost', mark('begins'), 'DEL later');
+  ask(client, 'MULTI', mark('writes'), 'SET restored 1', mark('done'), 'EXEC', 'DEL restored');
+  expect(runUndo(rig, history, { atMs })).toMatchObject({ counts: { earlier: 1, restored: 1 }, later: 1 });
+  expect(client.ask('KEYS *')).toEqual(['lost']);
+});
+
+it('takes a key for replaced that one transaction deletes and makes again', () => {
+  const { rig, history, client, now } = following(1);
+  ask(client, 'HSET replaced a 1', 'SET lost 1');
+  const atMs = now();
+  ask(client, 'MULTI', 'DEL replaced', 'HSET replaced b 2', 'EXEC', 'DEL lost');
+  expect(runUndo(rig, history, { atMs }).counts).toEqual({ restored: 1 });
 });

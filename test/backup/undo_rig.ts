@@ -1,9 +1,9 @@
 /** Runs an undo on a machine beside a simulated cluster. */
 import type { SimProcess } from '../../sim/env/process.ts';
 import { SimRandom } from '../../sim/env/random.ts';
-import type { Finding } from '../../src/backup/undo/restorer.ts';
-import { Scope } from '../../src/backup/undo/scope.ts';
-import { AmbiguousUndo, type UndoOptions, undo } from '../../src/backup/undo/undo.ts';
+import type { Finding } from '../../src/changes/undo/restorer.ts';
+import { Scope } from '../../src/changes/undo/scope.ts';
+import { AmbiguousUndo, type UndoOptions, undo } from '../../src/changes/undo/undo.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import type { ShardRig } from '../shards/rig.ts';
 import { QUIET, runTool, toolMachine } from '../shards/tool_rig.ts';

@@ -1,11 +1,16 @@
 /** What keeps a real Redis right when events repeat, and when Redis changes behind the stream's back. */
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { KeyEvent } from '../../src/backup/changes/event.ts';
 import { type RedisOptions, RedisTarget } from '../../src/changes/redis/redis_target.ts';
+import type { KeyEvent } from '../../src/changes/stream/event.ts';
+import type { MomentView } from '../../src/changes/stream/moment_view.ts';
 import { StreamDirectory } from '../../src/changes/stream_directory.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { EXPIRY, HOST, RealRedis } from '../exchange/real_redis.ts';
+import { ChangesRig } from '../backup/changes_rig.ts';
+import { EXPIRY, HOST, RealRedis, range } from '../exchange/real_redis.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
+import { eventually } from '../process/cluster.ts';
+import { ShardRig } from '../shards/rig.ts';
+import { inHalfATransaction } from './half_a_transaction.ts';
 import { sampleEvent } from './sample_event.ts';
 
 function push(index: number, fields: Partial<KeyEvent> = {}): KeyEvent {
@@ -23,6 +28,7 @@ async function start(...config: string[]) {
     directory,
     signal: new AbortController().signal,
     onTrouble: (_error: Error | null): void => {},
+    onProgress() {},
     warn: (line: string) => void warnings.push(line),
   };
   /** Each call is another run of the same stream. */
@@ -35,9 +41,33 @@ async function start(...config: string[]) {
   return { redis, open, context, warnings };
 }
 
+/** A moment of a cluster without shards and functions. */
+const PLAIN_MOMENT = {
+  ...{ history: 'abc', progress: 0n, positions: new Map([[null, Infinity]]), lackingParts: [] },
+  ...{ librariesVersion: '', earlyEvents: () => [] },
+} as unknown as MomentView;
+
 async function send(target: RedisTarget, ...events: KeyEvent[]): Promise<void> {
   await target.write(events);
-  await target.flush();
+  await target.onMoment(PLAIN_MOMENT);
+}
+
+/** Gives Redis the events since the last call, and the stream's moment. */
+async function pass(changes: ChangesRig, target: RedisTarget): Promise<void> {
+  await target.write(changes.events.splice(0));
+  await target.onMoment(changes.view());
+}
+
+function following() {
+  const rig = new ShardRig(1);
+  const changes = new ChangesRig(rig).start();
+  const client = rig.client();
+  const write = (target: RedisTarget, ...commands: (string | string[])[]): Promise<void> => {
+    client.pipeline(...commands);
+    changes.take();
+    return pass(changes, target);
+  };
+  return { rig, write };
 }
 
 describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
@@ -53,7 +83,7 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
   it('shows no half of a transaction that came in several writes', async () => {
     const { redis, open } = await start();
     const target = await open();
-    const large = { transaction: 'one', after: new Uint8Array(600_000) };
+    const large = { transaction: 'abc:', after: new Uint8Array(600_000) };
     for (const index of [1, 2, 3])
       await target.write([sampleEvent(index, { ...large, key: utf8(`${index}`) })]);
     expect(await redis.text('EXISTS', '1', '2', '3')).toBe('0');
@@ -61,19 +91,99 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     expect(await redis.text('EXISTS', '1', '2', '3', 'k')).toBe('3');
   });
 
-  it('keeps a key past its expiry until the stream is finished', async () => {
+  it('shows a transaction across shards whole and once, also if the stream restarts between its parts', async () => {
+    const { redis, open } = await start();
+    const { changes, keys } = inHalfATransaction();
+    const lists = async () => [
+      await redis.text('LRANGE', keys[0], '0', '-1'),
+      await redis.text('LRANGE', keys[1], '0', '-1'),
+    ];
+    await pass(changes, await open());
+    const whole = await lists();
+    expect(whole).toEqual([whole[1], expect.stringMatching(/^1/)]);
+    const next = await open();
+    changes.take();
+    await pass(changes, next);
+    await next.finish();
+    const [one, other] = await lists();
+    expect([one, other]).toEqual([
+      other,
+      range(one.split(' ').length)
+        .map((at) => at + 1)
+        .join(' '),
+    ]);
+    expect(await redis.text('DBSIZE')).toBe('2');
+  });
+
+  it('expires keys by itself, and gets a collection anew that the cluster has prolonged meanwhile', async () => {
+    const { redis, open } = await start();
+    const { rig, write } = following();
+    // The simulated clock is so far behind that Redis lets these expire at once.
+    const soonMs = Math.floor(rig.machine(1).clock.wallMs()) + 60_000;
+    expect(soonMs).toBeLessThan(Date.now());
+    const keys = ['list', 'hash', 'text', 'gone'];
+    const made = ['RPUSH list a b', 'HSET hash a 1', 'MSET text v gone v'];
+    await write(await open(), ...made, ...keys.map((key) => `PEXPIREAT ${key} ${soonMs}`), 'RPUSH list c');
+    expect(await redis.text('EXISTS', ...keys)).toBe('0');
+    const target = await open();
+    await write(
+      target,
+      'LPOP list',
+      `PEXPIREAT list ${EXPIRY}`,
+      'PERSIST hash',
+      'HSET hash b 2',
+      'PERSIST text',
+    );
+    await write(
+      target,
+      'RPUSH list d',
+      `SET brief v PXAT ${Date.now() + 300}`,
+      'SET far v PXAT 50000000000001',
+    );
+    await eventually('the expiry', 10_000, async () => (await redis.text('EXISTS', 'brief')) === '0' || null);
+    const reads = [
+      'LRANGE list 0 -1',
+      'PEXPIRETIME list',
+      'HGETALL hash',
+      'PTTL hash',
+      'MGET text',
+      'PEXPIRETIME far',
+    ];
+    const found = [];
+    for (const read of reads) found.push(await redis.text(...read.split(' ')));
+    expect(found).toEqual(['b c d', EXPIRY, 'a 1 b 2', '-1', 'v', '50000000000001']);
+    expect(target.omissions).toEqual([]);
+  });
+
+  it('has the libraries of functions', async () => {
+    const { redis, open } = await start();
+    const { write } = following();
+    const library = (name: string, answer: number) => [
+      ...['FUNCTION', 'LOAD', 'REPLACE'],
+      `#!lua name=${name}\nredis.register_function('${name}', function() return ${answer} end)`,
+    ];
+    await write(await open(), library('one', 1), library('two', 2));
+    expect(await redis.text('FCALL', 'two', '0')).toBe('2');
+    await write(await open(), library('one', 11), 'FUNCTION DELETE two');
+    expect(await redis.text('FCALL', 'one', '0')).toBe('11');
+    expect(await redis.text('FUNCTION', 'LIST')).not.toContain('two');
+  });
+
+  it('loses the shift of the expiries that 2.0.0 has written, once', async () => {
     const { redis, open, context } = await start();
     const target = await open();
-    await send(target, push(1, { expiresAtMs: 1 }), sampleEvent(2, { key: utf8('gone'), expiresAtMs: 1 }));
-    await send(target, push(3, { expiresBeforeMs: 1, expiresAtMs: Number(EXPIRY) }));
-    await target.finish(() => {});
-    expect(await redis.text('LRANGE', 'k', '0', '-1')).toBe('1 3');
-    expect([await redis.text('KEYS', '*'), await redis.text('PEXPIRETIME', 'k')]).toEqual(['k', EXPIRY]);
-    expect(RedisTarget.stageIn(context.directory)).toBe('finished');
-    // A client's own expiry may look like a held one.
-    await redis.text('SET', 'far', 'v', 'PXAT', '50000000000001');
-    await (await open()).finish(() => {});
-    expect(await redis.text('PEXPIRETIME', 'far')).toBe('50000000000001');
+    await send(target, sampleEvent(1));
+    await target.confirm();
+    const { owed: _owed, ...asIn200 } = context.directory.state as { owed: unknown };
+    await context.directory.save(asIn200);
+    await redis.text('PEXPIREAT', 'k', String(5e13 + Number(EXPIRY)));
+    await send(await open(), sampleEvent(2, { key: utf8('far'), expiresAtMs: 5e13 + 1 }));
+    await (await open()).finish();
+    expect([await redis.text('PEXPIRETIME', 'k'), await redis.text('PEXPIRETIME', 'far')]).toEqual([
+      EXPIRY,
+      '50000000000001',
+    ]);
+    expect([await redis.text('DBSIZE'), RedisTarget.stageIn(context.directory)]).toEqual(['2', 'finished']);
   });
 
   it('is refused with keys, unless they may be overwritten', async () => {
@@ -105,7 +215,7 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     await send(target, push(1, { bucket: 'db3' }));
     await target.confirm();
     await redis.link.ask([['SELECT', '3'], ['LPOP', 'k'], [verb]]);
-    await expect(target.flush()).rejects.toThrow(why);
+    await expect(send(target)).rejects.toThrow(why);
     await expect(open({ overwrites: true })).rejects.toThrow(why);
   });
 

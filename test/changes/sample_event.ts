@@ -1,4 +1,4 @@
-import type { KeyEvent } from '../../src/backup/changes/event.ts';
+import type { KeyEvent } from '../../src/changes/stream/event.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 
 /** By default, the log entry at that index has created the string `k`. */

@@ -1,8 +1,8 @@
 /** Bloom and cuckoo filters, and the array of bytes below them. */
 import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import { commandsOf } from '../../src/backup/changes/event_commands.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
+import { commandsOf } from '../../src/changes/stream/event_commands.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { chunkRange } from '../../src/kinds/collection/chunk.ts';
 import type { ChunkArray } from '../../src/kinds/collection/chunk_array.ts';

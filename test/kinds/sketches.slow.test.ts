@@ -1,9 +1,9 @@
 /** T-digests, count-min sketches and top-k lists. The expected answers and the payloads are those of Redis 8.8. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
-import type { KeyEvent } from '../../src/backup/changes/event.ts';
-import { commandsOf } from '../../src/backup/changes/event_commands.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
+import type { KeyEvent } from '../../src/changes/stream/event.ts';
+import { commandsOf } from '../../src/changes/stream/event_commands.ts';
 import { sortNodes } from '../../src/kinds/t_digest/sort_nodes.ts';
 import { finish } from '../../src/kv/work.ts';
 import { ByteClient, ChangesRig } from '../backup/changes_rig.ts';

@@ -1,10 +1,10 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { compareBytes } from '../../src/codec/bytes.ts';
+import { type ChangeTree, withItem } from '../../src/kv/drafts/change_tree.ts';
+import { Draft } from '../../src/kv/drafts/draft.ts';
 import { storeKey } from '../../src/kv/records/key_space.ts';
 import type { KeyValueIterator, KeyValueStore } from '../../src/kv/records/key_value_store.ts';
-import { type ChangeTree, withItem } from '../../src/kv/transactions/change_tree.ts';
-import { Draft } from '../../src/kv/transactions/draft.ts';
 import { finish } from '../../src/kv/work.ts';
 
 const KEYS = 24;

@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
-import { type Change, ChangeKind, Journal } from '../../src/kv/journal.ts';
+import { type Change, ChangeKind, Journal } from '../../src/kv/changes/journal.ts';
 import { encodeWrite } from '../../src/kv/operations/write_codec.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';

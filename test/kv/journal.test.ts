@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { ChangeKind, Journal } from '../../src/kv/journal.ts';
+import { ChangeKind, Journal } from '../../src/kv/changes/journal.ts';
 
 function keysOf(journal: Journal): string[] {
   const keys: string[] = [];

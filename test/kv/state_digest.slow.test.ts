@@ -3,7 +3,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
-import { DEFAULT_JOURNAL_LIMITS } from '../../src/kv/journal.ts';
+import { DEFAULT_JOURNAL_LIMITS } from '../../src/kv/changes/journal.ts';
 import { encodeWrite } from '../../src/kv/operations/write_codec.ts';
 import { DIGEST_WINDOWS_MAX, StateDigest } from '../../src/kv/state_digest.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';

@@ -66,9 +66,16 @@ describe.runIf(HAS_JAVA && IS_BUILT)('a change stream to Kafka', () => {
     setTinySizes(['kafka-producer-messages']);
     const closes = vi.spyOn(Producer.prototype, 'close');
     const directory = await StreamDirectory.open(null, 'Kafka');
-    const context = { directory, signal: new AbortController().signal, onTrouble() {}, warn() {} };
+    const context = { directory, signal: new AbortController().signal, onTrouble() {}, onProgress() {}, warn() {} };
     const brokers = [{ host: '127.0.0.1', port: Number(broker.address.split(':')[1]) }];
-    const place = { brokers, topic: 'wrapped', access: {}, mechanism: 'PLAIN', version: '1' } as const;
+    const place = {
+      brokers,
+      topic: 'wrapped',
+      access: {},
+      mechanism: 'PLAIN',
+      version: '1',
+      hasSchemas: false,
+    } as const;
     const target = await KafkaTarget.open(place, context);
     onTestFinished(async () => {
       setTinySizes([]);

@@ -3,10 +3,10 @@
 import { describe, expect, it } from 'vitest';
 import { checkCommit } from '../../sim/database/model_check/commit.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
+import { Draft } from '../../src/kv/drafts/draft.ts';
 import { formatPosition, indexIn, parsePosition } from '../../src/kv/requests/position.ts';
 import type { Write } from '../../src/kv/requests/request.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
-import { Draft } from '../../src/kv/transactions/draft.ts';
 import { encodeConfiguration, foundingConfiguration } from '../../src/raft/configuration.ts';
 import { configurationOf } from '../../src/replica/known_configuration.ts';
 

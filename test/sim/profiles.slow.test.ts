@@ -22,6 +22,7 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
   'paused-leader': ['a link doubts its peer', 'a write is lost with its leader'],
   'catch-up': ['a snapshot is installed'],
   flood: ['a write waits for credit', 'a connection waits for a permit'],
+  undo: ['the keys after an undo are compared with the model'],
   shards: [
     'a shard is forked from its parent',
     'a node creates an empty replica of a shard',

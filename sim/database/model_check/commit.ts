@@ -10,14 +10,14 @@
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import '../../../src/kinds/index.ts';
 import { SLOTS, slotOf } from '../../../src/codec/slots.ts';
-import { NO_JOURNAL } from '../../../src/kv/journal.ts';
+import { NO_JOURNAL } from '../../../src/kv/changes/journal.ts';
+import { Draft } from '../../../src/kv/drafts/draft.ts';
 import { LOCKED } from '../../../src/kv/operations/footprint.ts';
 import type { Cells } from '../../../src/kv/records/key_value_store.ts';
 import { bytesOf, countOf } from '../../../src/kv/requests/division.ts';
 import { DEFAULT_BUCKET, type Point, type Write } from '../../../src/kv/requests/request.ts';
 import { errorResult, type Result } from '../../../src/kv/requests/result.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
-import { Draft } from '../../../src/kv/transactions/draft.ts';
 import { inquire } from '../../../src/server/cluster/placement/shard_upkeep.ts';
 import type { Shard } from '../../../src/server/cluster/shards/shard.ts';
 import { ShardCalls, type Task } from '../../../src/server/cluster/shards/shard_calls.ts';

@@ -1,5 +1,5 @@
 /**
- * Finds **bursts** of deletions in the log, so that a listing can say when an accident began. It sees only the commands, not
+ * Finds **bursts** of deletions and of writes in the log, so that a listing can say when an accident began. It sees only the commands, not
  * whether their keys existed.
  *
  * A **family** is the keys of a bucket with the same first word, such as `user:`. A **run** begins when a family's deletions exceed
@@ -11,18 +11,19 @@
  * - the deletions far outnumber the family's writes, and then stop.
  *
  * Any other run teaches the family's usual rate.
+ *
+ * Writes are judged by themselves in the same way. New keys often ascend, so a run of writes is a burst only if it stops.
  */
 
 import { byteTextOf } from '../../codec/byte_text.ts';
 import { commonPrefixLength, compareBytes } from '../../codec/bytes.ts';
 import { isPointWrite, keysOf } from '../../kv/operations/operation.ts';
-import { isPlainSet } from '../../kv/operations/write_codec.ts';
 import { SYSTEM_BUCKET, type Write } from '../../kv/requests/request.ts';
 import type { Entry, GroupId } from '../../log/entry.ts';
 import { hashKey } from '../../lsm/bloom_filter.ts';
 import type { Cut } from '../cluster/cut_taker.ts';
-import type { Burst } from '../history/contents.ts';
-import { deletedBy, signatureOf } from './deletions.ts';
+import type { Burst, BurstsObject } from '../history/contents.ts';
+import { deletedBy } from './deletions.ts';
 import { ifReadable, leavesOf, writeIn } from './drops.ts';
 
 const OLD_KEYS_MIN = 100;
@@ -39,11 +40,14 @@ const FAMILIES_MAX = 1024;
 const WORD_BYTES_MAX = 32;
 const PREFIX_BYTES_MAX = 256;
 const NAMED_SLOTS = 2 ** 17;
+/** An undo's marks write nothing, and a flush is listed as that. */
+const UNCOUNTED: ReadonlySet<string> = new Set(['undo-mark', 'flush-keys']);
 const SEPARATORS = [...':/|.'].map((character) => character.charCodeAt(0));
 
 /** What a family has done in some time. */
 interface Tally {
-  deletions: number;
+  /** Deletions, or writes if those are judged. */
+  count: number;
   old: number;
   /** Old keys that follow the one before, or come in one entry with many. */
   ordered: number;
@@ -82,29 +86,57 @@ interface Family {
 }
 
 export class BurstFinder {
-  /** Those with recent deletions. */
-  readonly #families = new Map<string, Family>();
-  /** By a key's hash: that hash, and the number with which it was last named. Collisions overwrite. */
-  readonly #hashes = new Uint32Array(NAMED_SLOTS);
-  readonly #numbers = new Float64Array(NAMED_SLOTS);
-  #number = 0;
+  readonly #deletions = new Judge('deletions');
+  readonly #writes = new Judge('writes');
 
   /** Whether a later cut may end a burst, even if nothing is written. */
   get isWaiting(): boolean {
-    return [...this.#families.values()].reduce((sum, { run }) => sum + (run?.old ?? 0), 0) >= OLD_KEYS_MIN;
+    return this.#deletions.isWaiting || this.#writes.isWaiting;
   }
 
   /** Takes the entries between two cuts, each group's in order. */
   add(group: GroupId, entry: Entry): void {
-    if (this.#families.size === 0 && isPlainSet(entry.payload)) return;
     const timed = writeIn(entry);
-    if (timed !== null) ifReadable(() => this.#add(group, [...leavesOf(timed.write)], timed.timeMs));
+    if (timed === null) return;
+    const { write, timeMs } = timed;
+    const leaves = write.type === 'set' ? [write] : (ifReadable(() => [...leavesOf(write)]) ?? []);
+    this.#deletions.addDeletions(group, leaves, timeMs);
+    this.#writes.addWrites(leaves, timeMs);
   }
 
   /**
    * Judges the entries since the last call. Returns the bursts that have begun, doubled or ended.
    * @param beforeMs The moment before those entries. @param afterMs The moment that has them all.
    */
+  endSample(cut: Cut, beforeMs: number, afterMs: number): Required<BurstsObject> {
+    const ofWrites = this.#writes.endSample(cut, beforeMs, afterMs);
+    return {
+      bursts: this.#deletions.endSample(cut, beforeMs, afterMs),
+      writeBursts: ofWrites.map(({ deletions, isOpen: _isOpen, ...burst }) => ({
+        ...burst,
+        writes: deletions,
+      })),
+    };
+  }
+}
+
+class Judge {
+  readonly #of: 'deletions' | 'writes';
+  /** Those that have lately had some. */
+  readonly #families = new Map<string, Family>();
+  /** By a key's hash: that hash, and the number with which it was last named. Collisions overwrite. */
+  readonly #hashes = new Uint32Array(NAMED_SLOTS);
+  readonly #numbers = new Float64Array(NAMED_SLOTS);
+  #number = 0;
+
+  constructor(of: 'deletions' | 'writes') {
+    this.#of = of;
+  }
+
+  get isWaiting(): boolean {
+    return [...this.#families.values()].reduce((sum, { run }) => sum + (run?.old ?? 0), 0) >= OLD_KEYS_MIN;
+  }
+
   endSample(cut: Cut, beforeMs: number, afterMs: number): Burst[] {
     const bursts: Burst[] = [];
     /** Runs that are too small alone, by bucket. A loop over all keys makes one in each family. */
@@ -113,15 +145,15 @@ export class BurstFinder {
       const { bucket } = family;
       const run = advance(family, `${beforeMs} ${name}`, beforeMs, afterMs);
       if (run !== null && afterMs - run.activeMs < QUIET_MS) {
-        if (isOrdered(run) && run.deletions >= 2 * run.reported)
-          bursts.push(report(run, bucket, cut, 'open'));
+        if (isOrdered(run) && run.count >= 2 * run.reported) bursts.push(report(run, bucket, cut, 'open'));
         else if (isUsual(run)) learn(family, run);
       } else if (run !== null) {
         family.run = null;
         const pooled = small.get(bucket);
         if (run.reported > 0 || isOrdered(run) || isOneSided(run))
           bursts.push(report(run, bucket, cut, 'ended'));
-        else if (run.writes === 0) small.set(bucket, pooled === undefined ? run : joinRuns(pooled, run));
+        else if (run.writes === 0 && this.#of === 'deletions')
+          small.set(bucket, pooled === undefined ? run : joinRuns(pooled, run));
       }
       if (family.run !== null) continue;
       family.since = this.#number + 1;
@@ -132,7 +164,21 @@ export class BurstFinder {
     return bursts;
   }
 
-  #add(group: GroupId, leaves: readonly Write[], timeMs: number): void {
+  addWrites(leaves: readonly Write[], timeMs: number): void {
+    for (const leaf of leaves) {
+      if (
+        !isPointWrite(leaf) ||
+        leaf.bucket === SYSTEM_BUCKET ||
+        UNCOUNTED.has(leaf.type) ||
+        deletedBy(leaf, timeMs)
+      )
+        continue;
+      for (const { bucket, key } of keysOf(leaf)) this.#count(this.#familyOf(bucket, key), key, timeMs);
+    }
+  }
+
+  addDeletions(group: GroupId, leaves: readonly Write[], timeMs: number): void {
+    if (this.#families.size === 0 && leaves.length === 1 && leaves[0].type === 'set') return;
     const deleted = leaves.flatMap((leaf) => deletedBy(leaf, timeMs) ?? []);
     if (deleted.length + this.#families.size === 0) return;
     const written = leaves.flatMap((leaf) =>
@@ -143,7 +189,7 @@ export class BurstFinder {
     const replaced = new Set(deleted.length === 0 ? [] : written.map(({ key }) => hashKey(key)));
     for (const { bucket, keys } of deleted)
       for (const key of keys)
-        if (bucket !== SYSTEM_BUCKET && signatureOf(key) === null && !replaced.has(hashKey(key)))
+        if (bucket !== SYSTEM_BUCKET && !replaced.has(hashKey(key)))
           this.#onDeletion(group, this.#familyOf(bucket, key), key, { timeMs, isBulk });
     for (const { bucket, key } of written) {
       const family = this.#families.get(familyName(bucket, key));
@@ -159,21 +205,36 @@ export class BurstFinder {
     key: Uint8Array,
     { timeMs, isBulk }: { readonly timeMs: number; readonly isBulk: boolean },
   ): void {
+    const { lastKeys } = family;
+    const sample = this.#count(family, key, timeMs);
+    if (sample === null) return;
+    const last = lastKeys.get(group);
+    if (isBulk || (last !== undefined && compareBytes(last, key) < 0)) sample.ordered++;
+    lastKeys.set(group, copyOf(key));
+  }
+
+  /** Returns the family's sample if the key is old. */
+  #count(family: Family, key: Uint8Array, timeMs: number): Tally | null {
     const isFirst = family.sample === null && family.run === null;
-    const counts = { deletions: 0, old: 0, ordered: 0, writes: 0 };
-    family.sample ??= { ...counts, prefix: copyOf(key), firstMs: timeMs, lastMs: timeMs };
-    const { sample, lastKeys } = family;
-    sample.deletions++;
+    family.sample ??= {
+      count: 0,
+      old: 0,
+      ordered: 0,
+      writes: 0,
+      prefix: copyOf(key),
+      firstMs: timeMs,
+      lastMs: timeMs,
+    };
+    const { sample } = family;
+    sample.count++;
     sample.writes += isFirst ? 0 : family.writes;
     family.writes = 0;
     sample.prefix = sharedPrefix(sample.prefix, key);
     sample.firstMs = Math.min(sample.firstMs, timeMs);
     sample.lastMs = Math.max(sample.lastMs, timeMs);
-    if (this.#name(key) >= family.since) return;
-    const last = lastKeys.get(group);
+    if (this.#name(key) >= family.since) return null;
     sample.old++;
-    if (isBulk || (last !== undefined && compareBytes(last, key) < 0)) sample.ordered++;
-    lastKeys.set(group, copyOf(key));
+    return sample;
   }
 
   /** Returns the number with which the key was named before, or 0. */
@@ -189,7 +250,9 @@ export class BurstFinder {
   /** If there are too many, the keys of further families count as those without a first word. */
   #familyOf(bucket: string, key: Uint8Array): Family {
     const own = familyName(bucket, key);
-    const name = this.#families.has(own) || this.#families.size < FAMILIES_MAX ? own : `${bucket} `;
+    const known = this.#families.get(own);
+    if (known !== undefined) return known;
+    const name = this.#families.size < FAMILIES_MAX ? own : `${bucket} `;
     const family = this.#families.get(name) ?? {
       ...{ bucket, usualPerMs: 0, sample: null, writes: 0, earlierMs: null, run: null },
       since: this.#number + 1,
@@ -211,7 +274,7 @@ function familyName(bucket: string, key: Uint8Array): string {
 function advance(family: Family, id: string, beforeMs: number, afterMs: number): Run | null {
   const { sample, run, earlierMs, usualPerMs } = family;
   const spanMs = Math.max(1, afterMs - beforeMs);
-  const deletions = sample?.deletions ?? 0;
+  const deletions = sample?.count ?? 0;
   family.sample = null;
   family.earlierMs = sample === null ? null : beforeMs;
   if (sample !== null && deletions > JUMP * usualPerMs * spanMs) {
@@ -229,7 +292,7 @@ function advance(family: Family, id: string, beforeMs: number, afterMs: number):
 }
 
 function learn(family: Family, run: Run): void {
-  family.usualPerMs = run.deletions / (run.lastMs - run.firstMs);
+  family.usualPerMs = run.count / (run.lastMs - run.firstMs);
   family.run = null;
 }
 
@@ -237,7 +300,7 @@ function joinRuns(one: Run, other: Run): Run {
   return {
     id: one.id,
     reported: one.reported,
-    deletions: one.deletions + other.deletions,
+    count: one.count + other.count,
     old: one.old + other.old,
     ordered: one.ordered + other.ordered,
     writes: one.writes + other.writes,
@@ -250,8 +313,8 @@ function joinRuns(one: Run, other: Run): Run {
   };
 }
 
-function hasOldKeys({ old, deletions }: Tally): boolean {
-  return old >= OLD_KEYS_MIN && 3 * old >= deletions;
+function hasOldKeys({ old, count }: Tally): boolean {
+  return old >= OLD_KEYS_MIN && 3 * old >= count;
 }
 
 /** Of keys in a random order, half follow the one before. */
@@ -260,18 +323,18 @@ function isOrdered(run: Run): boolean {
 }
 
 function isOneSided(run: Run): boolean {
-  return hasOldKeys(run) && run.deletions > 2 * run.writes;
+  return hasOldKeys(run) && run.count > 2 * run.writes;
 }
 
 function isUsual(run: Run): boolean {
   const ageMs = run.lastMs - run.firstMs;
   if (run.reported > 0 || ageMs < JUDGED_MS) return false;
-  const mayBeBurst = 3 * run.old >= run.deletions && run.deletions > 2 * run.writes;
+  const mayBeBurst = 3 * run.old >= run.count && run.count > 2 * run.writes;
   return !mayBeBurst || ageMs > UNORDERED_MS_MAX;
 }
 
 function report(run: Run, bucket: string, cut: Cut, state: 'open' | 'ended'): Burst {
-  const { id, prefix, deletions, beforeMs, afterMs } = run;
+  const { id, prefix, count: deletions, beforeMs, afterMs } = run;
   const [fromMs, toMs] = [run.firstMs, run.lastMs].map((ms) =>
     Math.min(afterMs, Math.max(beforeMs, ms + cut.aheadOfLeaderMs)),
   );

@@ -17,7 +17,13 @@ import {
 } from '../../wire/backup/history_transfer.ts';
 import type { Cut } from '../cluster/cut_taker.ts';
 import { readLog } from '../cluster/log_reader.ts';
-import { type Burst, type Drop, encodeContent, type LogObject, type Position } from '../history/contents.ts';
+import {
+  type BurstsObject,
+  type Drop,
+  encodeContent,
+  type LogObject,
+  type Position,
+} from '../history/contents.ts';
 import { hasCode } from '../history/history_store.ts';
 import {
   type BaseName,
@@ -79,7 +85,7 @@ interface Draft {
   readonly positions: Map<GroupId, Position>;
   readonly runs: EntryRun[];
   readonly drops: Drop[];
-  bursts: readonly Burst[];
+  bursts: Required<BurstsObject>;
   bytes: number;
   prepared: PreparedDrops;
 }
@@ -173,7 +179,7 @@ export class LogShipper {
       positions: new Map(chain.positions),
       runs: [],
       drops: [],
-      bursts: [],
+      bursts: { bursts: [], writeBursts: [] },
       bytes: 0,
       prepared: [],
     };
@@ -286,7 +292,8 @@ export class LogShipper {
     // The drops come first, so that no restorable moment has one that the listing lacks.
     if (drops.length > 0) yield* retry(() => store.put(dropsName(next), encodeContent({ drops })));
     const { bursts } = draft;
-    if (bursts.length > 0) yield* retry(() => store.put(burstsName(next), encodeContent({ bursts })));
+    if (bursts.bursts.length + bursts.writeBursts.length > 0)
+      yield* retry(() => store.put(burstsName(next), encodeContent(bursts)));
     const positions = [...draft.positions.values()];
     const content = { previous: logName(last), mark, positions, runs: draft.runs.splice(0) };
     const { prepared } = draft;

@@ -87,8 +87,15 @@ export interface Burst {
   readonly isOpen: boolean;
 }
 
+/** Many writes, of new keys or old ones. It is reported once it has ended. */
+export interface WriteBurst extends Omit<Burst, 'deletions' | 'isOpen'> {
+  readonly writes: number;
+}
+
 export interface BurstsObject {
   readonly bursts: readonly Burst[];
+  /** 2.0.0 has stored none. */
+  readonly writeBursts?: readonly WriteBurst[];
 }
 
 /** See `known_nodes.ts`. */

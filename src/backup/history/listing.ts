@@ -1,6 +1,6 @@
-/** What a store can restore, for a person who must choose a time: its spans and gaps, its bases, its switches, the drops of buckets, and bursts of deletions. */
+/** What a store can restore, for a person who must choose a time: its spans and gaps, its bases, its switches, the drops of buckets, and bursts. */
 import type { Steps } from '../../io/steps.ts';
-import type { Burst, BurstsObject, Drop, DropsObject } from './contents.ts';
+import type { Burst, BurstsObject, Drop, DropsObject, WriteBurst } from './contents.ts';
 import { holesOf, nameBefore, unbasedOf } from './damage.ts';
 import { type HistoryStore, hasCode } from './history_store.ts';
 import { linesOf, partsOf } from './lines.ts';
@@ -40,6 +40,7 @@ export type Listed = { readonly history: string; readonly timeMs: number } & (
     }
   /** `timeMs` is the moment before it. */
   | ({ readonly type: 'burst'; readonly isRestorable: boolean } & Omit<Burst, 'id' | 'beforeMs'>)
+  | ({ readonly type: 'write-burst'; readonly isRestorable: boolean } & Omit<WriteBurst, 'id' | 'beforeMs'>)
   | { readonly type: 'missing'; readonly address: string }
 );
 
@@ -90,13 +91,9 @@ export function* listHistory(store: HistoryStore, outline: Outline, dropsMax: nu
   const ofBursts = yield* newestIn(store, FOLDERS.bursts, parseBurstsName, dropsMax);
   for (const { id: _id, stamp, beforeMs, ...burst } of yield* readBursts(store, ofBursts.newest)) {
     const [history] = namesAt(stamp);
-    items.push({
-      type: 'burst',
-      history,
-      timeMs: beforeMs,
-      ...burst,
-      isRestorable: isKept(history, beforeMs),
-    });
+    const [place, isRestorable] = [{ history, timeMs: beforeMs }, isKept(history, beforeMs)];
+    if ('deletions' in burst) items.push({ type: 'burst', ...place, ...burst, isRestorable });
+    else items.push({ type: 'write-burst', ...place, ...burst, isRestorable });
   }
   const ofDrops = yield* newestIn(store, FOLDERS.drops, parseDropsName, dropsMax);
   const stamps = new Map(ofDrops.newest.map((stamp) => [dropsName(stamp), stamp]));
@@ -149,13 +146,14 @@ function* newestIn(
 export function* readBursts(
   store: HistoryStore,
   stamps: readonly Stamp[],
-): Steps<(Burst & { readonly stamp: Stamp })[]> {
-  const bursts = new Map<string, Burst & { readonly stamp: Stamp }>();
+): Steps<((Burst | WriteBurst) & { readonly stamp: Stamp })[]> {
+  const bursts = new Map<string, (Burst | WriteBurst) & { readonly stamp: Stamp }>();
   let at = 0;
   for (const [name, getting] of store.readAhead(stamps.map(burstsName), AHEAD)) {
     const stamp = stamps[at++];
-    for (const burst of (yield* store.read<BurstsObject>(name, getting)).bursts)
-      bursts.set(`${stamp.history} ${burst.id}`, { ...burst, stamp });
+    const { bursts: ofDeletions, writeBursts = [] } = yield* store.read<BurstsObject>(name, getting);
+    for (const burst of [...ofDeletions, ...writeBursts])
+      bursts.set(`${stamp.history} ${'deletions' in burst} ${burst.id}`, { ...burst, stamp });
   }
   return [...bursts.values()];
 }

@@ -15,9 +15,10 @@ import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
 import { silentLogger } from '../../io/logger.ts';
 import { resultOf, type Steps, type Wait } from '../../io/steps.ts';
-import { type JournalLimits, NO_JOURNAL } from '../../kv/journal.ts';
-import { decodeToApply, type TimedWrite } from '../../kv/operations/write_codec.ts';
-import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
+import type { CommandReader } from '../../kv/changes/change_record.ts';
+import { type JournalLimits, NO_JOURNAL } from '../../kv/changes/journal.ts';
+import { Stage } from '../../kv/changes/stage.ts';
+import { decodeToApply } from '../../kv/operations/write_codec.ts';
 import type { Write } from '../../kv/requests/request.ts';
 import { finishOf } from '../../kv/shard/intents.ts';
 import { groupOfShard, shardOfGroup } from '../../kv/shard/shard_group.ts';
@@ -42,18 +43,11 @@ const MEMTABLE_BYTES = { ofAll: 128 * 1024 * 1024, most: 64 * 1024 * 1024 };
 const ENTRIES_PER_STEP = 1024;
 const BYTES_PER_STEP = 1024 * 1024;
 
-/** Sees what each entry does. */
+/** Reads the records of the commands. */
 export interface ReplayWatcher {
-  /** The store through which the group's state machine reads and writes. */
-  storeOf?(group: GroupId, store: Store): KeyValueStore;
-  /** Called before each command. */
-  onApplying?(group: GroupId, entry: Entry, replayed: ReplayedGroup): void;
-  /** Takes the place of `StateMachine.begin`. */
-  begin?(replayed: ReplayedGroup, index: Index, timed: TimedWrite | Work<TimedWrite>): Work<unknown> | null;
-  /** Called between the slices of a long command, which is suspended. The replay waits for the steps, if there are any. */
-  onPause?(): Steps<void> | null;
-  /** The same after each command. */
-  onApplied(group: GroupId, entry: Entry, replayed: ReplayedGroup): Steps<void> | null;
+  readerOf(group: GroupId, store: Store): CommandReader;
+  /** Called after each entry, and between the slices of a long one, which is suspended. The replay waits for the steps, if any. */
+  onPause(): Steps<void> | null;
 }
 
 export interface ReplayOptions {
@@ -65,6 +59,8 @@ export interface ReplayOptions {
   /** How many groups there will be. */
   readonly groups: number;
   readonly memtableBytes?: number | undefined;
+  /** Without `memtableBytes`: what the groups share. A store may have two memtables. */
+  readonly memtablesBytes?: number;
   /** Further options of the stores. By default they neither scrub nor reclaim, which suits a short life. */
   readonly tuning?: Partial<Omit<StoreOptions, 'disk' | 'clock' | 'directory'>> | undefined;
   /** By default the state machines keep no journal. */
@@ -114,7 +110,8 @@ export class Replay {
     const { disk, clock, compressions, groups, tuning, watcher, journalLimits = NO_JOURNAL } = this.#options;
     const shareOf = (whole: number): number => Math.ceil(whole / Math.max(groups, this.groups.size + 1));
     const memtableBytes =
-      this.#options.memtableBytes ?? Math.min(MEMTABLE_BYTES.most, shareOf(MEMTABLE_BYTES.ofAll));
+      this.#options.memtableBytes ??
+      Math.min(MEMTABLE_BYTES.most, shareOf(this.#options.memtablesBytes ?? MEMTABLE_BYTES.ofAll));
     const options = { disk, clock, compressions, memtableBytes, residents: this.#residents };
     const scrubBytesPerSecond = shareOf(tuning?.scrubBytesPerSecond ?? 0);
     const tuned = { logger: silentLogger, reclaimAfterMs: 0, ...tuning, scrubBytesPerSecond };
@@ -125,7 +122,10 @@ export class Replay {
     store.onFailure = (error) => this.#fail(error);
     try {
       if (this.#isClosed) throw new EnvelopeError('CLOSED', 'the replay is closed');
-      const machine = new StateMachine(watcher?.storeOf?.(group, store) ?? store, journalLimits);
+      const machine = new StateMachine(
+        watcher ? new Stage(store, watcher.readerOf(group, store)) : store,
+        journalLimits,
+      );
       this.groups.set(group, { store, machine });
     } catch (error) {
       store.close();
@@ -163,13 +163,10 @@ export class Replay {
         )
           yield* this.#fork(group, found, entry, timed.write.at);
         try {
-          watcher?.onApplying?.(group, entry, found);
-          const started = watcher?.begin
-            ? watcher.begin(found, index, timed)
-            : machine.begin(index, timed, 'not-wanted');
+          const started = machine.begin(index, timed, 'not-wanted');
           if (isWork(started)) yield* this.#finishEntry(found, started);
           this.#stepBytes += payload.length + machine.touchedBytes;
-          const watching = watcher?.onApplied(group, entry, found);
+          const watching = watcher?.onPause();
           if (watching) yield* watching;
         } catch (error) {
           this.#fail(toError(error));
@@ -289,7 +286,7 @@ export class Replay {
       while (slices.next() === 'unfinished') {
         machine.suspend();
         store.suspendEntry(() => {});
-        yield* this.#options.watcher?.onPause?.() ?? [null];
+        yield* this.#options.watcher?.onPause() ?? [null];
         if (this.#failure !== null) throw this.#failure;
         store.resumeEntry();
         machine.resume();

@@ -6,13 +6,13 @@
  * which may repeat messages but never lets a later one overtake.
  */
 import { isIP } from 'node:net';
-import type { ChangeEvent, KeyEvent } from '../../backup/changes/event.ts';
 import { formatAddress } from '../../base/address.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
 import { describeKey } from '../describe_key.ts';
+import type { KeyEvent, StreamEvent } from '../stream/event.ts';
 import { pauseMsAfter, retrying, type Target, type TargetContext, Trouble } from '../target.ts';
-import { formatEnvelope, formatMessageKey } from './debezium.ts';
+import { MessageFormat } from './debezium.ts';
 import { Admin, ConfigResourceTypes, compatibilityPartitioner, Producer } from './kafka_library.ts';
 import type { KafkaPlace } from './kafka_url.ts';
 
@@ -20,6 +20,7 @@ export interface KafkaOptions extends KafkaPlace {
   readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512';
   /** Of this program. */
   readonly version: string;
+  readonly hasSchemas: boolean;
 }
 
 interface Message {
@@ -27,7 +28,9 @@ interface Message {
   readonly key: Buffer;
   /** A tombstone has none. */
   readonly value?: Buffer;
-  readonly event: KeyEvent;
+  /** By default its key decides. */
+  readonly partition?: number;
+  readonly event: StreamEvent;
 }
 
 interface Cause {
@@ -59,6 +62,8 @@ const FINAL =
 export class KafkaTarget implements Target {
   readonly #options: KafkaOptions;
   readonly #context: TargetContext;
+  readonly #format: MessageFormat;
+  #partitions = 0;
   #producer: Producer | null = null;
   /** How many messages it has sent. */
   #produced = 0;
@@ -72,6 +77,7 @@ export class KafkaTarget implements Target {
   private constructor(options: KafkaOptions, context: TargetContext) {
     this.#options = options;
     this.#context = context;
+    this.#format = new MessageFormat({ ...options, name: options.topic });
   }
 
   /** Waits for the topic, which the brokers create if they are set to. @throws EnvelopeError `TARGET` */
@@ -81,9 +87,11 @@ export class KafkaTarget implements Target {
     return target;
   }
 
-  async write(events: readonly ChangeEvent[]): Promise<void> {
+  async write(events: readonly StreamEvent[]): Promise<void> {
     if (performance.now() > this.#settingsDueMs) await retrying(this.#context, () => this.#readSettings());
-    const messages = events.flatMap((event) => (event.op === 'drop' ? [] : this.#messagesOf(event)));
+    const messages = events.flatMap((event) =>
+      event.key === null ? this.#noticesOf(event) : this.#messagesOf(event),
+    );
     for (let sent = 0; sent < messages.length;)
       sent += await retrying(this.#context, () => this.#sendBatch(messages, sent));
   }
@@ -98,15 +106,27 @@ export class KafkaTarget implements Target {
   }
 
   #messagesOf(event: KeyEvent): Message[] {
-    const { topic, version } = this.#options;
+    const { topic } = this.#options;
     if (this.#isCompacted && (event.continues || (event.op === 'update' && event.after === null)))
       throw this.#error(
         `the topic is compacted, which keeps only a key's last message, but an event of ${describeKey(event)} has only a part of a ${event.type}: set the topic's cleanup.policy to delete`,
       );
-    const key = Buffer.from(formatMessageKey(event));
-    const value = Buffer.from(formatEnvelope(event, { version, name: topic }, Date.now()));
+    const key = Buffer.from(this.#format.key(event));
+    const value = Buffer.from(this.#format.value(event, Date.now()));
     const message = { topic, key, value, event };
     return event.op === 'delete' ? [message, { topic, key, event }] : [message];
+  }
+
+  /** A consumer may read only some partitions, so each gets the end of the snapshot. */
+  #noticesOf(event: Exclude<StreamEvent, KeyEvent>): Message[] {
+    if (event.op === 'drop') return [];
+    const names = { [event.op]: 'name' in event ? event.name : true, bucket: event.bucket };
+    const [key, value] = [JSON.stringify(names), this.#format.notice(event, Date.now())].map((text) =>
+      Buffer.from(text),
+    );
+    const message = { topic: this.#options.topic, key, value, event };
+    if (event.op !== 'snapshot-end') return [message];
+    return Array.from({ length: this.#partitions }, (_none, partition) => ({ ...message, partition }));
   }
 
   /** Returns how many messages it has sent. */
@@ -147,7 +167,11 @@ export class KafkaTarget implements Target {
     this.#context.signal.addEventListener('abort', close);
     let exists = false;
     try {
-      await admin.metadata({ topics: [topic], autocreateTopics: this.#settingsDueMs === 0 });
+      const { topics } = await admin.metadata({
+        topics: [topic],
+        autocreateTopics: this.#settingsDueMs === 0,
+      });
+      this.#partitions = topics.get(topic)?.partitionsCount ?? 1;
       exists = true;
       const resource = { resourceType: ConfigResourceTypes.TOPIC, resourceName: topic };
       const [{ configs }] = await admin.describeConfigs({ resources: [resource] });
@@ -191,7 +215,7 @@ export class KafkaTarget implements Target {
 
   #tooLarge(message: Message): EnvelopeError {
     return this.#error(
-      `an event of ${describeKey(message.event)} is too large: raise the topic's max.message.bytes to at least ${bytesOf(message)} and start again. No event is lost`,
+      `an event of ${message.event.key === null ? 'a definition' : describeKey(message.event)} is too large: raise the topic's max.message.bytes to at least ${bytesOf(message)} and start again. No event is lost`,
     );
   }
 

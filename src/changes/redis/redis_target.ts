@@ -1,73 +1,65 @@
 /**
- * Keeps a plain Redis in step.
+ * Keeps a plain Redis in step. No event is applied twice (`redis_mark.ts`).
  *
- * A list's or a stream's commands must not run twice. So each MULTI also stores the ids of its last events, in the **mark**, a
- * key in Redis. Each attempt watches and reads the mark first, and skips what Redis has. That also stops a late MULTI of an
- * earlier connection, and shows when Redis has lost data: the mark is then behind the one that was confirmed.
+ * Redis shows only whole transactions. A MULTI with a part of one across shards ends at a moment, and has the parts that are still
+ * lacking then. They are skipped when their shards have executed them.
  *
- * Redis lags, so it must not expire a key that a later event prolongs. Every expiry is held (see `held_expiry.ts`), and expired
- * keys go by their events. `finish` sets the true expiries.
+ * Redis expires keys by itself. It lags, so a later event may change a collection that it has let expire. That key is **owed**: its
+ * events are skipped, and it is written whole at the next moment.
  */
 
 import { randomUUID } from 'node:crypto';
-import { type ChangeEvent, isOfWalk, type KeyEvent } from '../../backup/changes/event.ts';
-import { commandsOf } from '../../backup/changes/event_commands.ts';
-import { equalBytes, utf8 } from '../../codec/bytes.ts';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { bytesOfText } from '../../codec/byte_text.ts';
+import { equalBytes } from '../../codec/bytes.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
 import { DATABASES_MAX, databaseOfBucket } from '../../protocol/databases.ts';
-import { REDIS_FIELD_DEADLINE_MS_MAX, type Words } from '../../protocol/kind_exchange.ts';
-import { held } from '../../tools/exchange/follow/held_expiry.ts';
+import { integerOf } from '../../protocol/kind_exchange.ts';
 import type { RedisPlace } from '../../tools/exchange/from_redis/redis_url.ts';
 import { bulkOf } from '../../tools/exchange/record.ts';
 import { describeKey } from '../describe_key.ts';
-import { Handled, type LastIds } from '../handled.ts';
+import { Handled } from '../handled.ts';
+import type { Definitions } from '../stream/definitions.ts';
+import { isOfWalk, type KeyEvent, type StreamEvent } from '../stream/event.ts';
+import { isAcrossShards } from '../stream/event_id.ts';
+import type { MomentView } from '../stream/moment_view.ts';
 import type { StreamDirectory } from '../stream_directory.ts';
 import { retrying, type Target, type TargetContext } from '../target.ts';
+import { isPartial, Multi, nameOf, type Omission, type Write, writeOf } from './multi.ts';
 import { RedisLink } from './redis_link.ts';
+import { MARK, type Mark, MarkKeeper, type MarkOptions, partOf, progressOf, select } from './redis_mark.ts';
 import { releaseExpiries } from './release_expiries.ts';
 
-function withinRedisLimit(words: Words): Words {
-  const isFar = words[0] === 'HPEXPIREAT' && Number(words[2]) > REDIS_FIELD_DEADLINE_MS_MAX;
-  return isFar ? words.with(2, String(REDIS_FIELD_DEADLINE_MS_MAX)) : words;
-}
+export type RedisOptions = RedisPlace & MarkOptions;
 
-export interface RedisOptions extends RedisPlace {
-  /** Whether a new stream may begin in a Redis that has keys. */
-  readonly overwrites: boolean;
-}
-
-/** The mark in the first database. Each other one that was written has a key of that name too, which shows a FLUSHDB. */
-interface Mark {
-  readonly stream: string;
-  readonly last: LastIds;
-  readonly databases: readonly number[];
-}
-
-/** While `ending`, Redis gets only the rest of its half-written transactions. Once `finished`, it gets no event. */
+/** Once `finished`, Redis gets no event. Only 2.0.0 has stored `ending`, when it began to finish. */
 type Stage = 'following' | 'ending' | 'finished';
 
 /** What the stream's directory remembers: the confirmed mark, and more. */
-interface Saved extends Mark {
+interface Saved extends Pick<Mark, 'stream' | 'last' | 'databases'> {
   /** The first key of each type and command that Redis has refused. */
   readonly omissions: Readonly<Record<string, string>>;
   readonly stage: Stage;
+  /** The names of the keys that the next run must write whole. Null as long as Redis has the shifted expiries of 2.0.0. */
+  readonly owed: readonly string[] | null;
 }
 
-interface Write {
-  readonly event: KeyEvent;
-  readonly database: number;
-  readonly commands: readonly Words[];
+/** What a MULTI that ends at a moment has besides its writes. */
+interface Ending {
+  readonly progress: string;
+  /** All parts that their shards still lack. */
+  readonly lacking: readonly string[];
+  /** Null if they have not changed. */
+  readonly libraries: Definitions | null;
 }
 
-const MARK = utf8('envelopedb:changes');
 /** A MULTI ends with the first transaction that takes it past this size. Redis serves nobody else while it executes one. */
 const MULTI_BYTES = 1024 * 1024;
-/** One shard's part of a transaction is cut only beyond this size. */
+/** A transaction is cut only beyond this size. */
 const MULTI_BYTES_MAX = 64 * 1024 * 1024;
-/** Counted for each word, since it costs memory on both sides however short it is. */
-const WORD_BYTES = 32;
-const UNKNOWN_COMMAND = /^ERR (unknown (sub)?command|wrong number of arguments)/;
 const OMISSIONS_SHOWN = 100;
-const ANEW = 'Empty it, and begin again with a new --data directory';
+/** What PTTL answers for a key without an expiry. */
+const LASTING = -1;
 
 export class RedisTarget implements Target {
   /** How many commands Redis has refused in this run. */
@@ -75,40 +67,47 @@ export class RedisTarget implements Target {
   readonly #options: RedisOptions;
   readonly #context: TargetContext;
   readonly #link: RedisLink;
-  readonly #home: number;
+  readonly #marks: MarkKeeper;
   #saved: Saved;
-  /** The newest mark that Redis is known to have had. */
-  #mark: Mark;
   readonly #omissions: Map<string, string>;
   #pending: Write[] = [];
   #pendingBytes = 0;
+  #hasPendingHalf = false;
+  /** Both have the names of keys. */
+  readonly #owed: Set<string>;
+  #early = { history: '', keys: new Set<string>() };
+  #librariesVersion = '';
 
   private constructor(options: RedisOptions, context: TargetContext) {
     this.#options = options;
     this.#context = context;
     this.#link = new RedisLink(options);
     context.signal.addEventListener('abort', () => this.#link.close());
-    this.#home = options.database ?? 0;
-    const fresh = {
+    const fresh: Saved = {
       stream: randomUUID(),
       last: {},
       databases: [],
       omissions: {},
-      stage: 'following' as const,
+      stage: 'following',
+      owed: [],
     };
-    this.#saved = (context.directory.state as Saved | null) ?? fresh;
-    const { stream, last, databases, omissions } = this.#saved;
-    this.#mark = { stream, last, databases };
+    const saved = context.directory.state as Saved | null;
+    this.#saved = saved === null ? fresh : { ...saved, owed: saved.owed ?? null };
+    const { stream, last, databases, omissions, owed } = this.#saved;
+    this.#marks = new MarkKeeper(this.#link, options, { stream, last, databases });
     this.#omissions = new Map(Object.entries(omissions));
+    this.#owed = new Set(owed);
   }
 
   /** @throws EnvelopeError `TARGET` */
   static async open(options: RedisOptions, context: TargetContext): Promise<RedisTarget> {
     const target = new RedisTarget(options, context);
-    if (target.#saved.stage === 'finished') return target;
     try {
-      await context.directory.save(target.#saved);
-      await target.flush();
+      if (target.#saved.stage !== 'finished') {
+        await context.directory.save(target.#saved);
+        await target.#flush();
+      }
+      if (target.#saved.owed === null) await target.#releaseExpiries();
       return target;
     } catch (error) {
       await target.close();
@@ -126,52 +125,49 @@ export class RedisTarget implements Target {
     return [...this.#omissions.values()];
   }
 
-  async write(events: readonly ChangeEvent[]): Promise<void> {
+  async write(events: readonly StreamEvent[]): Promise<void> {
     for (const event of events) {
-      // The source has such a key if it was imported from a Redis with a mark.
-      if (event.op === 'drop' || equalBytes(event.key, MARK)) continue;
+      if (event.key === null) continue;
+      // The event has the key as it was before the part that Redis has got early.
+      if (event.cause === 'clock' && this.#early.keys.has(nameOf(event))) this.#owed.add(nameOf(event));
       const isBetween = isOfWalk(event) || event.transaction !== this.#pending.at(-1)?.event.transaction;
-      if (this.#pendingBytes >= (isBetween ? MULTI_BYTES : MULTI_BYTES_MAX)) await this.flush();
-      const commands = commandsOf(event, (unixMs) => Number(String(held(unixMs)))).map(withinRedisLimit);
-      this.#pending.push({ event, database: this.#databaseOf(event), commands });
-      for (const words of commands) for (const word of words) this.#pendingBytes += WORD_BYTES + word.length;
+      if (this.#pendingBytes >= (isBetween && !this.#hasPendingHalf ? MULTI_BYTES : MULTI_BYTES_MAX))
+        await this.#flush();
+      this.#add(event, 'stream');
+      this.#hasPendingHalf ||= isAcrossShards(event);
     }
   }
 
-  /** Without events, this only checks the mark. */
-  async flush(): Promise<void> {
-    const writes = this.#pending;
-    this.#pending = [];
-    this.#pendingBytes = 0;
-    await retrying(this.#context, async () => {
-      await this.#link.connect();
-      const lacking = new Map<string, string>();
-      while (!(await this.#attempt(writes, lacking))) this.#context.signal.throwIfAborted();
+  async onMoment(view: MomentView): Promise<void> {
+    // The successor may lack a transaction that Redis has got early.
+    if (view.history !== this.#early.history) for (const name of this.#early.keys) this.#owed.add(name);
+    if (this.#isAheadOf(view)) return await this.#flush();
+    const isWhole = await this.#addEarlyParts(view);
+    const version = view.librariesVersion;
+    await this.#flush({
+      progress: String(view.progress),
+      lacking: view.lackingParts.map(({ shard, transaction }) => partOf(shard, transaction)),
+      libraries: version === this.#librariesVersion ? null : view.libraries(),
     });
+    this.#librariesVersion = version;
+    if (isWhole && this.#owed.size > 0) await this.#writeOwed(view);
   }
 
   async confirm(): Promise<void> {
-    if (this.#pending.length > 0) await this.flush();
-    await this.#save({ ...this.#saved, ...this.#mark, omissions: Object.fromEntries(this.#omissions) });
+    if (this.#pending.length > 0) await this.#flush();
+    const { last, databases } = this.#marks.mark;
+    const omissions = Object.fromEntries(this.#omissions);
+    await this.#save({ last, databases, omissions, owed: [...this.#owed.union(this.#early.keys)] });
+    this.#marks.confirmed = last;
   }
 
-  /** Call it after `confirm`. */
-  beginEnding(): Promise<void> {
-    return this.#save({ ...this.#saved, stage: 'ending' });
-  }
-
-  /** Makes Redis fit for clients: its keys get their true expiries, and the marks go. It may be repeated. */
-  async finish(onProgress: (keys: number) => void): Promise<void> {
+  /** Leaves Redis to its clients, without the marks. It may be repeated. */
+  async finish(): Promise<void> {
     await this.confirm();
-    await this.#save({ ...this.#saved, stage: 'finished' });
+    await this.#save({ stage: 'finished' });
     await retrying(this.#context, async () => {
       await this.#link.connect();
-      // Clients may use a database without a mark, and none of its expiries is held.
-      const all = this.#saved.databases;
-      const marks = await this.#link.ask(all.flatMap((database) => [select(database), ['GET', MARK]]));
-      const databases = all.filter((_database, at) => bulkOf(marks[2 * at + 1]) !== null);
-      await releaseExpiries(this.#link, databases, onProgress);
-      await this.#link.ask(databases.flatMap((database) => [select(database), ['DEL', MARK]]));
+      await this.#link.ask(this.#saved.databases.flatMap((database) => [select(database), ['DEL', MARK]]));
     });
   }
 
@@ -179,9 +175,68 @@ export class RedisTarget implements Target {
     this.#link.close();
   }
 
-  async #save(saved: Saved): Promise<void> {
+  async #save(change: Partial<Saved>): Promise<void> {
+    const saved = { ...this.#saved, ...change };
     if (JSON.stringify(saved) !== JSON.stringify(this.#saved)) await this.#context.directory.save(saved);
     this.#saved = saved;
+  }
+
+  async #releaseExpiries(): Promise<void> {
+    await retrying(this.#context, async () => {
+      await this.#link.connect();
+      // Clients may use a database without a mark, and none of its expiries is shifted.
+      const all = this.#marks.mark.databases;
+      const marks = await this.#link.ask(all.flatMap((database) => [select(database), ['GET', MARK]]));
+      const databases = all.filter((_database, at) => bulkOf(marks[2 * at + 1]) !== null);
+      await releaseExpiries(this.#link, databases, this.#context.onProgress);
+    });
+    await this.#save({ owed: [] });
+  }
+
+  /** After a restart, the stream repeats moments that Redis has. */
+  #isAheadOf({ history, progress, positions }: MomentView): boolean {
+    const { mark } = this.#marks;
+    if (this.#saved.stage === 'ending') return false;
+    return progress < progressOf(mark) || new Handled(mark.last).isBeyond(history, positions);
+  }
+
+  /** Returns false if they are too large. They then come when their shards execute them. */
+  async #addEarlyParts(view: MomentView): Promise<boolean> {
+    const [count, bytes] = [this.#pending.length, this.#pendingBytes];
+    const keys = new Set<string>();
+    for (const events of view.earlyEvents()) {
+      for (const event of events) {
+        this.#add(event, 'early');
+        keys.add(nameOf(event));
+      }
+      if (this.#pendingBytes > bytes + MULTI_BYTES_MAX) {
+        [this.#pending.length, this.#pendingBytes] = [count, bytes];
+        return false;
+      }
+      if (events.length > 0) await nextTurn();
+    }
+    this.#early = { history: view.history, keys };
+    return true;
+  }
+
+  async #writeOwed(view: MomentView): Promise<void> {
+    const keys = [...this.#owed].map(keyOfName);
+    const send = async (events: readonly KeyEvent[]): Promise<void> => {
+      for (const event of events) this.#add(event, 'whole');
+      await (this.#pendingBytes >= MULTI_BYTES ? this.#flush() : nextTurn());
+    };
+    await this.#save({ owed: [...this.#owed.union(this.#early.keys)] });
+    for (const events of view.wholeKeys(keys)) await send(events);
+    await this.#flush();
+    this.#owed.clear();
+  }
+
+  #add(event: KeyEvent, origin: Write['origin']): void {
+    // The source has such a key if it was imported from a Redis with a mark.
+    if (equalBytes(event.key, MARK)) return;
+    const write = writeOf(event, this.#databaseOf(event), origin);
+    this.#pending.push(write);
+    this.#pendingBytes += write.bytes;
   }
 
   #databaseOf(event: KeyEvent): number {
@@ -192,137 +247,111 @@ export class RedisTarget implements Target {
     );
   }
 
-  /**
-   * Returns false if Redis has executed nothing, and another attempt is due at once.
-   * @param lacking Gets Redis' answer to each verb that it does not know. The next attempt leaves those out.
-   */
-  async #attempt(all: readonly Write[], lacking: Map<string, string>): Promise<boolean> {
-    const databases = await this.#watch(new Set(all.map(({ database }) => database)));
-    const handled = new Handled(this.#mark.last);
-    const writes = all.filter(({ event }) => !handled.has(event));
-    if (writes.length === 0) return true;
+  /** Without writes, this only checks the mark. */
+  async #flush(ending: Ending | null = null): Promise<void> {
+    const writes = this.#pending;
+    this.#pending = [];
+    this.#pendingBytes = 0;
+    this.#hasPendingHalf = false;
+    await retrying(this.#context, async () => {
+      await this.#link.connect();
+      const lacking = new Map<string, string>();
+      for (const startMs = performance.now(); ; this.#context.signal.throwIfAborted())
+        if (await this.#attempt(writes, ending, new Multi(lacking), performance.now() - startMs)) return;
+    });
+  }
 
-    const commands: Words[] = [['MULTI']];
-    const events: (KeyEvent | undefined)[] = [];
-    const leftOut: [KeyEvent, Words, string][] = [];
-    let selected = -1;
-    for (const { event, database, commands: own } of writes) {
-      if (database !== selected) commands.push(select(database));
-      selected = database;
-      handled.add(event);
-      for (const words of own) {
-        const refusal = lacking.get(String(words[0]));
-        if (refusal === undefined) events[commands.push(words) - 1] = event;
-        else leftOut.push([event, words, refusal]);
-      }
-    }
-    const mark = { stream: this.#mark.stream, last: handled.ids, databases };
-    for (const database of databases)
-      if (!this.#mark.databases.includes(database))
-        commands.push(select(database), ['SET', MARK, mark.stream]);
-    commands.push(select(this.#home), ['SET', MARK, JSON.stringify(mark)], ['EXEC']);
+  /** Returns false if Redis has executed nothing, and another attempt is due at once. @param spentMs On the earlier ones. */
+  async #attempt(
+    all: readonly Write[],
+    ending: Ending | null,
+    multi: Multi,
+    spentMs: number,
+  ): Promise<boolean> {
+    const databases = await this.#marks.watch(new Set(all.map(({ database }) => database)));
+    const before = this.#marks.mark;
+    const [handled, applied] = [new Handled(before.last), new Set(before.early)];
+    const early = new Set(ending === null ? applied : ending.lacking.filter((part) => applied.has(part)));
+    let hasNews = false;
+    const writes = all.filter(({ event, origin }) => {
+      if (origin === 'whole') return true;
+      if (handled.has(event)) return false;
+      const part =
+        origin === 'early' || applied.size > 0 ? partOf(event.position.shard, event.transaction) : '';
+      hasNews ||= origin === 'stream';
+      if (origin === 'stream') handled.add(event);
+      else early.add(part);
+      return !applied.has(part);
+    });
+    const libraries = this.#addLibraries(multi, before.libraries ?? [], ending?.libraries ?? null);
+    if (!hasNews && writes.length === 0 && libraries === null) return true;
 
-    const replies = await this.#link.send(commands);
-    const outcome = replies[replies.length - 1];
-    if (outcome.type !== 'array') {
-      const known = lacking.size;
-      for (const [at, reply] of replies.entries()) {
-        if (reply.type !== 'error' || (reply === outcome && lacking.size > known)) continue;
-        if (events[at] === undefined || !UNKNOWN_COMMAND.test(reply.text))
-          throw this.#link.refusal(reply.text.replace(/^EXECABORT .*? because of: /, ''));
-        // Redis quotes the arguments, which are data.
-        lacking.set(String(commands[at][0]), reply.text.replace(/, with args.*/s, ''));
-      }
-      return false;
-    }
-    if (outcome.items === null) return false;
-    this.#mark = mark;
-    for (const omission of leftOut) this.#omit(...omission);
-    for (const [at, reply] of outcome.items.entries()) {
-      if (reply.type !== 'error') continue;
-      const event = events[at + 1];
-      if (event === undefined) throw this.#link.error(reply.text);
-      this.#omit(event, commands[at + 1], reply.text);
-    }
+    await this.#findOwed(writes, spentMs);
+    for (const write of writes)
+      if (this.#owed.size === 0 || write.origin === 'whole' || !this.#owed.has(nameOf(write.event)))
+        multi.add(write);
+    const mark: Mark = {
+      ...before,
+      last: handled.ids,
+      databases,
+      early: [...early],
+      ...(ending && { progress: ending.progress }),
+      ...(libraries && { libraries }),
+    };
+    const omissions = await multi.send(this.#link, this.#marks.commandsOf(mark));
+    if (omissions === null) return false;
+    this.#marks.mark = mark;
+    for (const omission of omissions) this.#omit(omission);
     return true;
   }
 
+  /** Returns the names that Redis has afterwards, or null if there is nothing to do. */
+  #addLibraries(multi: Multi, loaded: readonly string[], libraries: Definitions | null): string[] | null {
+    if (libraries === null || libraries.size + loaded.length === 0) return null;
+    // A function may have moved from one library to another.
+    for (const name of loaded) multi.addToLibrary(name, ['FUNCTION', 'DELETE', name]);
+    for (const { name, commands } of libraries.values())
+      for (const words of commands.values()) multi.addToLibrary(name, ['FUNCTION', ...words.slice(1)]);
+    return [...libraries.values()].map(({ name }) => name);
+  }
+
   /**
-   * Watches and checks the marks, and returns all databases that have or need one. Inside MULTI, a refused SELECT would send the
-   * later commands to the wrong database, so it must fail here.
+   * Looks for the collections that these writes change, and that Redis has let expire. One that expires before the EXEC makes that
+   * fail. So does one after another, unless a key that would not last for `marginMs` counts as expired.
    */
-  async #watch(needed: ReadonlySet<number>): Promise<number[]> {
-    const databases = [...new Set([this.#home, ...this.#mark.databases, ...needed])];
-    const reads = databases.flatMap((database) => [select(database), ['WATCH', MARK], ['GET', MARK]]);
-    const replies = await this.#link.ask([['UNWATCH'], ...reads]);
-    const texts = databases.map((_database, at) => bulkOf(replies[3 * at + 3])?.toString());
-    const mark = parseMark(texts[0]);
-    const { stream } = this.#mark;
-    if (mark?.stream === stream) {
-      this.#adopt(mark);
-      if (mark.databases.some((database) => !databases.includes(database))) return await this.#watch(needed);
-    } else if (this.#mark.databases.length > 0)
-      throw this.#link.error(
-        `${mark ? 'another stream has taken it over' : 'it has lost its data'}. ${ANEW}`,
-      );
-    const used = this.#mark.databases;
-    for (const [at, database] of databases.entries()) {
-      if (at === 0 || !used.includes(database) || texts[at] === stream) continue;
-      const why = texts[at] ? 'was taken over by another stream' : 'has lost its data';
-      throw this.#link.error(`its database ${database} ${why}. ${ANEW}`);
+  async #findOwed(writes: readonly Write[], marginMs: number): Promise<void> {
+    const doubtful = new Map<string, Write | null>();
+    if (!writes.some(({ event }) => isPartial(event) && event.expiresBeforeMs !== null)) return;
+    for (const write of writes) {
+      const { event, origin } = write;
+      const mayBeGone = isPartial(event) && event.expiresBeforeMs !== null && origin !== 'whole';
+      doubtful.getOrInsert(nameOf(event), mayBeGone ? write : null);
     }
-    // A new stream to all databases checks them all. Later, another stream may have begun in one that this one did not need.
-    const isWhole = used.length === 0 && this.#options.database === null;
-    if (databases.length > used.length)
-      await this.#assertEmpty(
-        (database) => isWhole || (databases.includes(database) && !used.includes(database)),
-      );
-    return databases;
-  }
-
-  /** Redis may be ahead, since it executes a MULTI whose reply gets lost. */
-  #adopt(mark: Mark): void {
-    const found = new Handled(mark.last);
-    if (!found.hasAllOf(new Handled(this.#mark.last))) {
-      const mayRepeat = found.hasAllOf(new Handled(this.#saved.last));
-      throw this.#link.error(
-        `it has gone back to an earlier state. ${mayRepeat ? 'Start again to repeat the lost writes' : ANEW}`,
-      );
-    }
-    this.#mark = mark;
-  }
-
-  async #assertEmpty(isNew: (database: number) => boolean): Promise<void> {
-    if (this.#options.overwrites) return;
-    const [reply] = await this.#link.ask([['INFO', 'keyspace']]);
-    const filled = [...String(bulkOf(reply)).matchAll(/^db(\d+):keys=/gm)].find(([, at]) =>
-      isNew(Number(at)),
+    const asked = [...doubtful].flatMap(([name, write]) =>
+      write === null || this.#owed.has(name) ? [] : write,
     );
-    if (filled !== undefined)
-      throw this.#link.error(
-        `its database ${filled[1]} is not empty. Empty it, or add --overwrite, which replaces the keys that both sides have and leaves the others`,
-      );
+    const replies = await this.#link.ask(
+      asked.flatMap(({ database, event: { key } }) => [select(database), ['WATCH', key], ['PTTL', key]]),
+    );
+    const gone = asked.filter((_write, at) => {
+      const leftMs = integerOf(replies[3 * at + 2]);
+      return leftMs !== LASTING && leftMs <= marginMs;
+    });
+    if (gone.length === 0) return;
+    for (const { event } of gone) this.#owed.add(nameOf(event));
+    // The mark is about to pass their events.
+    await this.#save({ owed: [...this.#owed.union(new Set(this.#saved.owed))] });
   }
 
-  #omit(event: KeyEvent, [verb]: Words, refusal: string): void {
-    const line = `Redis cannot hold all of ${describeKey(event)}, a ${event.type}: it answers ${verb} with ${refusal}`;
-    const sort = `${event.type} ${verb}`;
+  #omit({ sort, line }: Omission): void {
     const isFirst = !this.#omissions.has(sort);
     if (isFirst) this.#omissions.set(sort, line);
     if (++this.refusals <= OMISSIONS_SHOWN || isFirst) this.#context.warn(line);
   }
 }
 
-function select(database: number): Words {
-  return ['SELECT', String(database)];
-}
-
-/** Null if there is none, or the key holds something else. */
-function parseMark(text: string | undefined): Mark | null {
-  try {
-    const mark = JSON.parse(text ?? '');
-    return typeof mark.stream === 'string' ? mark : null;
-  } catch {
-    return null;
-  }
+/** No bucket of a client has a blank in its name. */
+function keyOfName(name: string): OfKey {
+  const blank = name.indexOf(' ');
+  return { bucket: name.slice(0, blank), key: new Uint8Array(bytesOfText(name.slice(blank + 1))) };
 }

@@ -1,4 +1,4 @@
-/** Sets back every held expiry in some databases of a Redis. */
+/** Sets back the expiries in some databases of a Redis that a stream of 2.0.0 has shifted: see `held_expiry.ts`. */
 import type { CommandParts } from '../../client/command_connection.ts';
 import { itemsOf } from '../../protocol/kind_exchange.ts';
 import { releases } from '../../tools/exchange/follow/held_expiry.ts';

@@ -4,6 +4,7 @@
  * work is done in slices like any other.
  */
 
+import { Draft } from '../../kv/drafts/draft.ts';
 import {
   isPoint,
   isPointWrite,
@@ -21,7 +22,6 @@ import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey, Point } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { isWork } from '../../kv/slices.ts';
-import { Draft } from '../../kv/transactions/draft.ts';
 import type { Work } from '../../kv/work.ts';
 import { define } from '../../protocol/definition.ts';
 import { dumpValue, restoreValue } from './whole_value.ts';

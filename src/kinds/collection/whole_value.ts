@@ -11,6 +11,7 @@ import { assert } from '../../base/assert.ts';
 import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
+import { Draft } from '../../kv/drafts/draft.ts';
 import { shiftTime } from '../../kv/operations/conditions.ts';
 import { BUILT_BITMAP_BYTES_MAX } from '../../kv/records/chunked_strings.ts';
 import {
@@ -28,7 +29,6 @@ import { memberTimesOf, TIMED_TAG } from '../../kv/records/member_times.ts';
 import { type Head, NEVER, PLAIN, type StoredValue, storedTag } from '../../kv/records/stored_value.ts';
 import { type OfKey, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
-import { Draft } from '../../kv/transactions/draft.ts';
 import type { Work } from '../../kv/work.ts';
 import { chunkedFormOf } from './collection_head.ts';
 import { BUILT_BYTES_MAX, isCollectionTag, LAYOUTS, storedBytes } from './stored_collection.ts';

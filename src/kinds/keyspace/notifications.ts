@@ -1,9 +1,10 @@
 /** The requests behind keyspace notifications. `CONFIG` makes the first two. */
 
 import { utf8 } from '../../codec/bytes.ts';
-import { EVENTS_SETTING, shownFlags } from '../../kv/events/event_flags.ts';
+import { EVENTS_SETTING, shownFlags } from '../../kv/changes/event_flags.ts';
 import { formOf, isPointWrite, operationOf, peerRevisionNeeded } from '../../kv/operations/operation.ts';
 import { nested } from '../../kv/operations/request_codec.ts';
+import { noteDrop } from '../../kv/records/deletion_notes.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { Result } from '../../kv/requests/result.ts';
@@ -58,6 +59,7 @@ export const NOTIFICATIONS = [
     is: 'point-write',
     fields: field.ofKeys,
     run(keys, flush) {
+      noteDrop(keys.cells, keys.state, flush.bucket, keys.revision);
       const write = { ...flush, type: 'delete' } as const;
       return operationOf(write).run(keys, write);
     },

@@ -1,13 +1,11 @@
 /** What the two requests of RESTORE share. */
 
+import { Draft } from '../../kv/drafts/draft.ts';
 import { isPointWrite } from '../../kv/operations/operation.ts';
-import { nameOf } from '../../kv/records/key_name.ts';
-import { storeKey } from '../../kv/records/key_space.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import type { OfKey, PointWrite } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
-import { Draft } from '../../kv/transactions/draft.ts';
 import { cutLinks } from '../../kv/transactions/reach.ts';
 import type { Work } from '../../kv/work.ts';
 import { type Invalid, invalid } from '../../protocol/arguments.ts';
@@ -58,8 +56,6 @@ export function* replaceKey(
   } finally {
     keys.touchedBytes += drafted.touchedBytes;
   }
-  draft.dropEvents();
   yield* draft.commit();
-  keys.written?.add(nameOf(storeKey(bucket, key)));
   return OK;
 }

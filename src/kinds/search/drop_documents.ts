@@ -7,7 +7,7 @@ import { PeerRevision } from '../../base/peer_revision.ts';
 import { bytesOfText } from '../../codec/byte_text.ts';
 import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import { hasKey } from '../../codec/slots.ts';
-import { notify } from '../../kv/events/key_events.ts';
+import { notify } from '../../kv/changes/key_events.ts';
 import { type ApplyContext, type Operation, operation } from '../../kv/operations/operation.ts';
 import { keyAfter, keysIn } from '../../kv/records/collections.ts';
 import { laneKey, storeKey } from '../../kv/records/key_space.ts';

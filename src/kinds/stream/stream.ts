@@ -11,7 +11,7 @@
 
 import { compareBytes, copyRange } from '../../codec/bytes.ts';
 import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
-import { noteEvent } from '../../kv/events/key_events.ts';
+import { noteEvent } from '../../kv/changes/key_events.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { toWallMs } from '../../kv/records/wall_time.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
@@ -127,7 +127,7 @@ export class Stream {
 
   /** Sends the keyspace event after the command's own. */
   noteEvent(name: 'xtrim' | 'xdel' | 'xgroup-createconsumer'): void {
-    noteEvent(this.#keys, this.#key, ['t', name]);
+    noteEvent(this.#keys, this.#key, name);
   }
 
   save(): Work<void> {

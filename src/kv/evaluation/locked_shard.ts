@@ -14,6 +14,7 @@
 import { assert } from '../../base/assert.ts';
 import type { SlotRange } from '../../codec/slots.ts';
 import { SLOTS } from '../../codec/slots.ts';
+import { Draft } from '../drafts/draft.ts';
 import { LOCKED_PAUSE_MS } from '../expiry/sweep.ts';
 import { isWrite, usesIndexes } from '../operations/operation.ts';
 import { lastIdKey, pack } from '../records/collections.ts';
@@ -27,7 +28,6 @@ import { failure, type Result } from '../requests/result.ts';
 import { PinnedStore } from '../shard/pinned_store.ts';
 import { isWork, recordCost } from '../slices.ts';
 import type { StateMachine } from '../state_machine.ts';
-import { Draft } from '../transactions/draft.ts';
 import type { EffectsEntry } from '../transactions/script_effects.ts';
 import type { ScriptLimits } from '../transactions/script_limits.ts';
 import { cancel, type Work } from '../work.ts';

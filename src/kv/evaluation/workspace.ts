@@ -11,7 +11,9 @@ import { size } from '../../base/sizes.ts';
 import { SLOTS, slotOf } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
 import type { ForkWrites } from '../adopt.ts';
-import { Journal, NO_JOURNAL } from '../journal.ts';
+import { withEvents } from '../changes/drafted.ts';
+import { Journal, NO_JOURNAL } from '../changes/journal.ts';
+import { Draft } from '../drafts/draft.ts';
 import { type Footprint, footprintOf, LEAVES_SHARD, LOCKED, shardRefusal } from '../operations/footprint.ts';
 import {
   formOf,
@@ -49,7 +51,6 @@ import {
 import { hasReason, type Result } from '../requests/result.ts';
 import { finished, isWork, type ResultOrWork, recordCost } from '../slices.ts';
 import type { StateMachine } from '../state_machine.ts';
-import { Draft } from '../transactions/draft.ts';
 import {
   checkEntryBytes,
   type EffectsEntry,
@@ -143,6 +144,7 @@ export class Workspace {
   readonly #base: StateMachine;
   readonly #draft: Draft;
   readonly #keys: LiveKeys;
+  readonly #events: Uint8Array[] = [];
   readonly #isPart: boolean;
   /** The writes since the last definition of an index, and all before them with their size. */
   #effects: ScriptEffects;
@@ -172,14 +174,16 @@ export class Workspace {
     this.#base = base;
     this.#draft = base.draft();
     // The time advances to the log entry's timestamp, as it will when the entry is applied.
-    this.#keys = new LiveKeys(this.#draft, {
+    const state = {
       nowMs: Math.max(nowMs, timeMs),
       wallOffsetMs,
       drops: drops.size === 0 ? NO_DROPS : new Map(drops),
       nextDueMs,
       catalogue: indexing?.catalogue ?? catalogue,
       shard,
-    });
+    };
+    // Only the writes of a whole script are adopted. Those of a part are executed by their entry, which finds their events.
+    this.#keys = new LiveKeys(isPart ? this.#draft : withEvents(this.#draft, state, this.#events), state);
     this.#keys.revision = index;
     this.#isPart = isPart === true;
     this.#written = indexing?.written.slice() ?? [];
@@ -214,7 +218,7 @@ export class Workspace {
     const { state } = this.#keys;
     const bytes = this.#touchedBytes + this.#effects.bytes + draft.heldBytes;
     const isAdoptable = bytes <= ADOPTED_BYTES_MAX.value && !this.#hasFailedWrite && !draft.hasLargeValue;
-    return isAdoptable && !this.#hasIndexed ? { draft, state, bytes } : undefined;
+    return isAdoptable && !this.#hasIndexed ? { draft, events: this.#events, state, bytes } : undefined;
   }
 
   get hasFailedWrite(): boolean {
@@ -294,8 +298,7 @@ export class Workspace {
     const { touchedBytes } = this.#keys;
     this.#metered(result);
     this.#steps += KEY_STEPS + touchedBytes / BYTES_PER_STEP;
-    // Applying the entry finds the events again.
-    this.#draft.dropEvents();
+    if (this.#effects.bytes > ADOPTED_BYTES_MAX.value) this.#events.length = 0;
     const bytes = bytesOfFields(point);
     this.#steps += bytes / BYTES_PER_STEP;
     if (operation.is !== 'point-write') return;
@@ -455,7 +458,7 @@ export class Workspace {
 }
 
 const ANY_BASE = {
-  state: { nowMs: 0, wallOffsetMs: 0, nextDueMs: 0, drops: new Map() },
+  state: { nowMs: 0, wallOffsetMs: 0, nextDueMs: 0, drops: new Map(), catalogue: {} },
   draft: () => new Draft({} as Cells),
 } as StateMachine;
 settleLayout(() => new Workspace(ANY_BASE, { index: 0, timeMs: 0, limits: DEFAULT_SCRIPT_LIMITS }));

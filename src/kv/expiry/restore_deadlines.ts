@@ -12,7 +12,8 @@
  */
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
-import { ChangeKind } from '../journal.ts';
+import { ChangeKind } from '../changes/journal.ts';
+import { recorderOf } from '../changes/recorder.ts';
 import { restoredTime } from '../operations/conditions.ts';
 import type { ApplyContext } from '../operations/operation.ts';
 import { keyAfter, keysIn } from '../records/collections.ts';
@@ -89,7 +90,7 @@ interface Slice {
 
 /** Returns where to continue if it has not finished with the entry: `cursor` itself if the key is locked. */
 function restoreKey(applying: ApplyContext, cursor: RestoreCursor, slice: Slice): RestoreCursor | null {
-  const { store, journal } = applying;
+  const { store } = applying;
   const { state, revision } = applying.keys;
   const { key: name, expiresAtMs } = parseExpiryKey(cursor.entry);
   slice.left--;
@@ -130,7 +131,7 @@ function restoreKey(applying: ApplyContext, cursor: RestoreCursor, slice: Slice)
   const walk: MemberWalk = { from: cursor.member, budget: slice, onRestored };
   const hash = hasMembers ? keys.find(key.bucket, key.key) : null;
   const member = hash && (kindOfValue(hash).restoreMembers?.(keys, key, hash, walk) ?? null);
-  if (slice.items.length > itemsBefore) journal.add(revision, ChangeKind.Sweep, name);
+  if (slice.items.length > itemsBefore) recorderOf(applying.keys)?.note(name, ChangeKind.Sweep);
   return member === null ? null : { entry: cursor.entry, member };
 }
 

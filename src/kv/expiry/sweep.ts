@@ -10,11 +10,13 @@ import { CorruptionError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
 import type { Index } from '../../log/entry.ts';
 import type { AnyValue } from '../../lsm/large_value.ts';
-import { sendsEvents } from '../events/event_flags.ts';
-import type { KeyEvent } from '../events/event_names.ts';
-import { notify } from '../events/key_events.ts';
-import { ChangeKind, type Journal } from '../journal.ts';
+import { sendsEvents } from '../changes/event_flags.ts';
+import type { KeyEvent } from '../changes/event_names.ts';
+import { ChangeKind } from '../changes/journal.ts';
+import { notify } from '../changes/key_events.ts';
+import { recorderOf } from '../changes/recorder.ts';
 import { loadCatalogue } from '../records/collections.ts';
+import { noteDeletion } from '../records/deletion_notes.ts';
 import { nameOf } from '../records/key_name.ts';
 import {
   bucketOf,
@@ -121,13 +123,13 @@ export function storedBuckets(store: KeyValueStore): string[] {
 }
 
 /** Deletes a bounded number of expired and dropped keys. Each `bytesPerKey` bytes of a value count as one more key. */
-export function sweep(store: Upkeep, keys: LiveKeys, journal: Journal, bytesPerKey: number): void {
-  const left = sweepExpired(store, keys, bytesPerKey, journal);
+export function sweep(store: Upkeep, keys: LiveKeys, bytesPerKey: number): void {
+  const left = sweepExpired(store, keys, bytesPerKey);
   if (left > 0) sweepDropped(store, keys, left, bytesPerKey);
 }
 
 /** @returns how many more keys this tick may sweep. */
-function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number, journal: Journal): number {
+function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number): number {
   const { nowMs } = keys.state;
   const due: Uint8Array[] = [];
   const iterator = store.iterator(expiryRange);
@@ -151,7 +153,7 @@ function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number, journa
     store.delete(entry);
     if (bytes === null) continue;
     const found = decodeStored(bytes);
-    if (found.tag === TIMED_TAG) left -= sweepMembers(store, keys, key, found, Math.max(1, left), journal);
+    if (found.tag === TIMED_TAG) left -= sweepMembers(store, keys, key, found, Math.max(1, left));
     else sweepKey(store, keys, key, found);
   }
   keys.state.nextDueMs = firstExpiry(store);
@@ -165,7 +167,6 @@ function sweepMembers(
   key: Uint8Array,
   found: StoredValue,
   membersMax: number,
-  journal: Journal,
 ): number {
   const { shard, nowMs } = keys.state;
   const times = memberTimesOf(found);
@@ -179,9 +180,10 @@ function sweepMembers(
       // A feed would report the write under the key's revision, which it has passed.
       const unjournaled = new LiveKeys(store, keys.state);
       unjournaled.revision = keys.revision;
-      journal.add(keys.revision, ChangeKind.Sweep, key);
+      recorderOf(keys)?.note(key, ChangeKind.Sweep);
       return kindOfValue(found).sweepMembers?.(unjournaled, userKeyOf(key), found, membersMax) ?? 0;
     }
+    noteDeletion(store, keys.state, key, found.revision);
     keys.cells.delete(key);
     notifyOfLive(keys, ['g', 'del'], key, found.revision);
   }
@@ -210,6 +212,7 @@ function sweepKey(
     if (session !== null) keys.remember(key, expiresAtMs);
   } else if (session !== null) forgetSession(store, session);
   else {
+    noteDeletion(store, keys.state, key, revision);
     keys.cells.delete(key);
     store.expiredKeys++;
     notifyOfLive(keys, ['x', 'expired'], key, revision);

@@ -6,9 +6,9 @@
 
 import { assert } from '../../base/assert.ts';
 import { maybe } from '../../base/rare.ts';
-import { sendsEvents } from '../events/event_flags.ts';
-import { runWithEvents } from '../events/key_events.ts';
-import type { Journal } from '../journal.ts';
+import type { Journal } from '../changes/journal.ts';
+import { eventRecorderOf, runWithEvents } from '../changes/key_events.ts';
+import { type Recorder, recorderOf } from '../changes/recorder.ts';
 import type { KeyRange, KeyValueStore } from '../records/key_value_store.ts';
 import type { LiveKeys, MachineState } from '../records/live_keys.ts';
 import { wrongTypeResult } from '../records/live_keys.ts';
@@ -381,16 +381,17 @@ const SHORT_COST = 256;
  */
 export function runPoint(keys: LiveKeys, point: Point): ResultOrWork {
   try {
-    const started = sendsEvents(keys.state) ? runNotifying(keys, point) : formOf(point).run(keys, point);
+    const recorder = eventRecorderOf(keys);
+    const started = recorder === null ? formOf(point).run(keys, point) : runNotifying(recorder, keys, point);
     return isWork(started) ? runWhileShort(keys, started) : started;
   } catch (error) {
     return wrongTypeResult(error);
   }
 }
 
-function runNotifying(keys: LiveKeys, point: Point): ResultOrWork {
-  const run = (): ResultOrWork => formOf(point).run(keys, point);
-  return isPointWrite(point) ? runWithEvents(keys, point, keysOf(point), run) : run();
+function runNotifying(recorder: Recorder, keys: LiveKeys, point: Point): ResultOrWork {
+  const { run } = formOf(point);
+  return isPointWrite(point) ? runWithEvents(recorder, keys, point, keysOf(point), run) : run(keys, point);
 }
 
 /** Most commands end here, so that their callers need no generators. */
@@ -415,10 +416,15 @@ function* runRest(work: Work<Result>, yielded: number | 'wait'): Work<Result> {
   }
 }
 
-/** Executes any write. @throws as `runPoint` */
+/** Executes any write, as one command or as the wrapper of some. @throws as `runPoint` */
 export function* runWrite(applying: ApplyContext, write: Write): Work<Result> {
-  const started = isPointWrite(write) ? runPoint(applying.keys, write) : formOf(write).apply(applying, write);
-  return isWork(started) ? yield* started : started;
+  const { keys } = applying;
+  const recorder = recorderOf(keys);
+  recorder?.beginCommand(keys);
+  const started = isPointWrite(write) ? runPoint(keys, write) : formOf(write).apply(applying, write);
+  const result = isWork(started) ? yield* started : started;
+  if (recorder?.values) yield* recorder.endCommand(keys, write);
+  return result;
 }
 
 export function indexWaitMsOf(request: Request): number {

@@ -9,7 +9,7 @@
 import { utf8 } from '../../codec/bytes.ts';
 import { hasKey } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
-import { type Change, ChangeKind, type Journal } from '../journal.ts';
+import { type Change, ChangeKind, type Journal } from '../changes/journal.ts';
 import { readableString } from '../records/chunked_strings.ts';
 import { nameOf } from '../records/key_name.ts';
 import { bucketPrefix } from '../records/key_space.ts';

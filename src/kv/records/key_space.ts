@@ -17,7 +17,8 @@
  * - `00 's' session`: a session;
  * - `00 't'`: the time of the state machine;
  * - `00 'u'`, `00 'v'`, `00 'w'`: collections, see `collections.ts`;
- * - `00 'x' time key`: the store key `key` expires at that time.
+ * - `00 'x' time key`: the store key `key` expires at that time;
+ * - `00 'z'`: what was deleted while an undo runs, see `deletion_notes.ts`.
  */
 
 import { size } from '../../base/sizes.ts';
@@ -159,6 +160,7 @@ export const Owner = {
   Members: 0x76,
   Catalogue: 0x77,
   Expiry: 0x78,
+  Deletions: 0x7a,
 } as const;
 const NUMBER_BYTES = 8;
 const TWO_TO_32 = 2 ** 32;

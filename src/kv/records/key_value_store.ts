@@ -46,8 +46,6 @@ export type Cells = StoreView &
   > & {
     /** Does in slices what the next call of `iterator` would otherwise do at once. */
     prepareIterator?(): Work<void>;
-    /** Takes a keyspace event: see `events/key_events.ts`. */
-    notify?(event: Uint8Array): void;
   };
 
 export interface PinnedView extends StoreView {

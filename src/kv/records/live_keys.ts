@@ -23,8 +23,8 @@ import {
   owedTo,
   pointOf,
 } from './deadline_stamp.ts';
+import { noteDeletion, type RunningUndo } from './deletion_notes.ts';
 import { loadFixedOffset, saveFixedOffset } from './fixed_deadlines.ts';
-import { nameOf } from './key_name.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
 import { hasEnded, memberTimesIn, memberTimesOf, TIMED_TAG } from './member_times.ts';
@@ -70,6 +70,8 @@ export interface Catalogue {
   readonly jumps?: Jumps;
   /** Set from the end of the entry that wrote the first: see `fixed_deadlines.ts`. */
   readonly hasFixedDeadlines?: boolean;
+  /** Oldest first: see `deletion_notes.ts`. */
+  readonly undos?: readonly RunningUndo[];
 }
 
 export const WRONG_TYPE = FAILURES['wrong-type'][1];
@@ -121,10 +123,6 @@ export class LiveKeys {
   metDue = false;
   /** Set while a read answers in pieces. */
   listing: Listing | null = null;
-  /** Set while a write sends events. It collects the `nameOf` each written store key. */
-  written: Set<string> | null = null;
-  /** Set with `written`: the events that only the write's execution knows of, under the same names. */
-  sideEvents: Map<string, readonly [eventClass: 't', name: string]> | null = null;
   /** The writes that follow the running one: see `transactions/reach.ts`. */
   followUps: PointWrite[] | null = null;
   /** Set while a command runs apart: what it knows of other keys, and the reads that it lacks. */
@@ -283,11 +281,10 @@ export class LiveKeys {
   /** @param beforeMs The key's expiry so far, if the caller knows it. */
   #put(bucket: string, key: Uint8Array, stored: AnyValue, expiresAtMs: number, beforeMs?: number): void {
     const name = lentStoreKey(bucket, key, 0, key.length);
-    this.written?.add(nameOf(name));
     if (expiresAtMs === NEVER) {
       this.cells.put(name, stored);
     } else if (expiresAtMs <= this.state.nowMs) {
-      this.cells.delete(name);
+      this.#delete(name);
     } else {
       // A deadline that the write keeps has its entry, and keeps its stamp.
       const isKept =
@@ -319,8 +316,11 @@ export class LiveKeys {
   }
 
   delete(bucket: string, key: Uint8Array): void {
-    const name = lentStoreKey(bucket, key, 0, key.length);
-    this.written?.add(nameOf(name));
+    this.#delete(lentStoreKey(bucket, key, 0, key.length));
+  }
+
+  #delete(name: Uint8Array): void {
+    noteDeletion(this.cells, this.state, name, this.revision);
     this.cells.delete(name);
   }
 

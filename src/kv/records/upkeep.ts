@@ -23,7 +23,6 @@ import {
   ownerKey,
   saveCatalogue,
 } from './collections.ts';
-import type { CommandWatcher } from './command_watcher.ts';
 import { loadFixedOffset, saveFixedOffset } from './fixed_deadlines.ts';
 import { expiryRange, fixedKey, isUserKey } from './key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView, StoreView } from './key_value_store.ts';
@@ -51,7 +50,6 @@ export class Upkeep implements FollowerHost {
   readonly unwatched: KeyValueStore;
   readonly byHandle: ByHandle | undefined;
   readonly pin?: () => PinnedView;
-  readonly watcher: CommandWatcher | undefined;
   readonly #followerByTag = new Map<number, Follower>();
   readonly #followedTags: readonly number[];
   /** The user keys that this entry has written and that `settle` must check. */
@@ -63,8 +61,7 @@ export class Upkeep implements FollowerHost {
   /** This entry has written the record of `fixed_deadlines.ts`. */
   #hasNotedFixed = false;
 
-  constructor(store: KeyValueStore & { readonly watcher?: CommandWatcher }, state: MachineState) {
-    this.watcher = store.watcher;
+  constructor(store: KeyValueStore, state: MachineState) {
     this.unwatched = store;
     this.byHandle = store.byHandle;
     if (store.pin !== undefined) this.pin = store.pin.bind(store);

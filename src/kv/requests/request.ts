@@ -14,6 +14,8 @@ import type { Position } from './position.ts';
 export const DEFAULT_BUCKET = 'default';
 /** Holds the users. No client can name it, and it is neither listed nor dropped. */
 export const SYSTEM_BUCKET = ' system';
+/** The key in that bucket with the libraries of functions. */
+export const FUNCTIONS_KEY = 'functions';
 export const BUCKET_BYTES_MAX = 255;
 /** The longest value. It is the same on every replica, whatever limit a node sets for its connections. */
 export const VALUE_BYTES_MAX = 16 * 1024 * 1024;

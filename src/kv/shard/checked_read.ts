@@ -3,7 +3,7 @@
  * their keys may have changed after a given index. Like any read, it first waits until they are not locked.
  */
 
-import { JournaledCells } from '../journaled_cells.ts';
+import { journaledOf } from '../changes/recorder.ts';
 import type { Operation } from '../operations/operation.ts';
 import { highestPeerRevision, isPoint, isWrite, keysOf, operation } from '../operations/operation.ts';
 import { nested } from '../operations/request_codec.ts';
@@ -39,7 +39,7 @@ export const CHECKED_READ: Operation = operation('txn-read', {
   answersValues: true,
   *run(keys, { since, points }): Work<Result> {
     // A long read runs on a pinned state, which has no journal.
-    const live = keys.cells instanceof JournaledCells ? keys.cells : null;
+    const live = journaledOf(keys);
     const index = live?.appliedIndex ?? keys.revision;
     const head: Result[] = [
       { type: 'count', count: index },
@@ -51,7 +51,7 @@ export const CHECKED_READ: Operation = operation('txn-read', {
       const names = points.flatMap(keysOf).map(({ bucket, key }) => storeKey(bucket, key));
       if (live.journal.mayHaveChanged(names, since)) return changed;
       for (const name of names) {
-        const record = live.peek(name);
+        const record = keys.cells.peek(name);
         if (record !== null && awaitsSweep(decodeStored(record), keys.state.nowMs)) return changed;
         yield recordCost(name.length, record?.length ?? 0);
       }

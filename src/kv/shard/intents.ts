@@ -20,6 +20,7 @@ import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { unpack } from '../../codec/message_pack_reader.ts';
 import { slabCopy } from '../../codec/slab.ts';
+import { Draft } from '../drafts/draft.ts';
 import {
   type ApplyContext,
   highestPeerRevision,
@@ -51,7 +52,6 @@ import * as field from '../requests/field_codecs.ts';
 import type { OfKey, OnceWrite, Point, PointWrite, Request, RequestOf } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
-import { Draft } from '../transactions/draft.ts';
 import { branchOf, runPoints } from '../transactions/transaction.ts';
 import type { Work } from '../work.ts';
 import { writeInLane } from './lane_writes.ts';
@@ -404,7 +404,6 @@ function* executeWrites(
   carried: Uint8Array | undefined,
 ): Work<Result> {
   const { keys } = applying;
-  const { watcher } = applying.store;
   const asPrepared = new LiveKeys(keys.cells, stateAt(intent, keys));
   asPrepared.revision = intent.revision;
   let result = OK;
@@ -416,7 +415,6 @@ function* executeWrites(
     if (!isOfKeys) applying.journal.onRedefined(keys.revision);
     result = yield* runWrite(isOfKeys ? { ...applying, keys: asPrepared } : applying, write);
     keys.touchedBytes += isOfScript(write) ? takeTouchedBytes(asPrepared) : 0;
-    if (watcher !== undefined) yield* watcher.onWriteEnded((isOfKeys ? asPrepared : keys).state.nowMs);
     yield 1;
   }
   keys.touchedBytes += asPrepared.touchedBytes;

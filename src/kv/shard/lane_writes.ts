@@ -1,4 +1,4 @@
-import { sendsEvents } from '../events/event_flags.ts';
+import { eventRecorderOf } from '../changes/key_events.ts';
 import {
   answersValues,
   isOnceWrite,
@@ -63,7 +63,7 @@ export const LANE_WRITE = operation('lane-write', {
   apply(applying, once) {
     const { keys } = applying;
     const { write } = once;
-    if (!isPlainPut(write) || sendsEvents(keys.state)) {
+    if (!isPlainPut(write) || eventRecorderOf(keys) !== null) {
       const execute = () => runWrite(applying, write);
       return writeInLane(keys, once, execute, once.answer);
     }

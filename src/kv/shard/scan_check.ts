@@ -4,8 +4,8 @@
  */
 
 import { compareBytes } from '../../codec/bytes.ts';
-import type { Journal } from '../journal.ts';
-import { JournaledCells } from '../journaled_cells.ts';
+import type { Journal } from '../changes/journal.ts';
+import { journaledOf } from '../changes/recorder.ts';
 import { WRONG_SHARD } from '../operations/footprint.ts';
 import { isCollectionScan, type Operation, operation, operationOf } from '../operations/operation.ts';
 import { nested } from '../operations/request_codec.ts';
@@ -49,11 +49,12 @@ export const UNDER_LOCK = { lock: field.optional(field.text) };
 export const SCAN_CHECK: Operation = operation('scan-check', {
   is: 'point-read',
   fields: { ...field.ofKeys, since: field.number, end: field.number, gte: field.bytes, lt: field.bytes },
-  run({ cells, state }, { since, end, gte, lt }): Result {
+  run(keys, { since, end, gte, lt }): Result {
+    const [{ cells, state }, live] = [keys, journaledOf(keys)];
     const value =
       state.shard?.end === end &&
-      cells instanceof JournaledCells &&
-      isUnchangedIn(cells, state, cells.journal, [{ gte, lt }], since);
+      live !== null &&
+      isUnchangedIn(cells, state, live.journal, [{ gte, lt }], since);
     return { type: 'flag', value };
   },
 });

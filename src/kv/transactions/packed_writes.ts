@@ -12,6 +12,7 @@
  * then `length` new bytes, then that write's last `suffix` bytes. A distance of 0 refers to nothing.
  */
 
+import { assert } from '../../base/assert.ts';
 import { toError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
@@ -19,17 +20,17 @@ import { packIntoSharedBuffer } from '../../codec/message_pack.ts';
 import { unpack } from '../../codec/message_pack_reader.ts';
 import { joinInSlab, slabCopy } from '../../codec/slab.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.ts';
+import { Drafted } from '../changes/drafted.ts';
+import { recorderOf } from '../changes/recorder.ts';
 import { PACKED_TALLIES, SpaceTally } from '../operations/needs_space.ts';
 import { isPointWrite, peerRevisionNeeded, runPoint } from '../operations/operation.ts';
 import { decodeRequest, encodeRequest } from '../operations/request_codec.ts';
-import type { CommandWatcher } from '../records/command_watcher.ts';
-import { LiveKeys } from '../records/live_keys.ts';
+import type { LiveKeys } from '../records/live_keys.ts';
 import { decodeList, malformed } from '../requests/field_codecs.ts';
 import type { PointWrite, RequestOf } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
 import { isWork, recordCost } from '../slices.ts';
 import type { Work } from '../work.ts';
-import { Draft } from './draft.ts';
 import { aborted, branchOf } from './transaction.ts';
 
 declare module '../requests/request.ts' {
@@ -138,30 +139,31 @@ function decodePointWrite(bytes: Uint8Array): PointWrite {
 }
 
 /** Answers like a transaction, without the results of its commands. @throws CorruptionError, DiskError as writes do. */
-export function* applyPackedWrites(
-  keys: LiveKeys,
-  packed: PackedWrites,
-  watcher?: CommandWatcher,
-): Work<Result> {
+export function* applyPackedWrites(keys: LiveKeys, packed: PackedWrites): Work<Result> {
   const branch = yield* branchOf(keys, packed.guards);
   if (typeof branch !== 'string') return branch;
   if (branch === 'failure') return { type: 'transaction', branch, results: [] };
-  const draft = new Draft(keys.cells);
-  const drafted = new LiveKeys(draft, keys.state);
-  drafted.revision = keys.revision;
+  // Without guards, the leader has executed these writes on this very state.
+  const drafted = new Drafted(keys, packed.guards.length === 0 ? 'sure commands' : 'commands');
+  const { draft, keys: inner } = drafted;
+  const recorder = recorderOf(inner);
   let at = 0;
   for (const write of unpackWrites(packed)) {
     // Each command has its limits to itself, as it had on the leader.
-    drafted.touchedBytes = 0;
+    inner.touchedBytes = 0;
     const before = draft.writtenBytes;
-    const started = runPoint(drafted, write);
+    recorder?.beginCommand(inner);
+    const started = runPoint(inner, write);
     const result = isWork(started) ? yield* started : started;
-    if (result.type === 'error') return aborted(at, result.message);
+    if (result.type === 'error') {
+      assert(!drafted.isRead, 'the writes of a script succeed where they have succeeded at the leader');
+      return aborted(at, result.message);
+    }
+    if (recorder?.values) yield* recorder.endCommand(inner, write);
     at++;
-    const bytes = drafted.touchedBytes + draft.writtenBytes - before;
+    const bytes = inner.touchedBytes + draft.writtenBytes - before;
     yield UNPACK_COST + 2 * recordCost('key' in write ? write.key.length : 0, bytes);
   }
-  if (watcher !== undefined) yield* watcher.beforeCommit(keys, unpackWrites(packed));
-  yield* draft.commit();
+  yield* drafted.commit();
   return { type: 'transaction', branch, results: [] };
 }

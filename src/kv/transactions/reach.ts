@@ -11,6 +11,7 @@
 import { equalBytes } from '../../codec/bytes.ts';
 import { unpack } from '../../codec/message_pack_reader.ts';
 import { hasKey } from '../../codec/slots.ts';
+import { Drafted } from '../changes/drafted.ts';
 import { LEAVES_SHARD } from '../operations/footprint.ts';
 import {
   isPoint,
@@ -25,7 +26,7 @@ import {
 import { nested } from '../operations/request_codec.ts';
 import { lentStoreKey } from '../records/key_space.ts';
 import { kindOfValue, type ValueKind } from '../records/kind.ts';
-import { LiveKeys, Refused } from '../records/live_keys.ts';
+import { type LiveKeys, Refused } from '../records/live_keys.ts';
 import { encodeRecord, isLocked, lockName } from '../records/shard_state.ts';
 import { decodeStored, isTagged } from '../records/stored_value.ts';
 import { OK } from '../requests/answers.ts';
@@ -36,7 +37,6 @@ import type { Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
 import { finished, isWork, type ResultOrWork } from '../slices.ts';
 import type { Work } from '../work.ts';
-import { Draft } from './draft.ts';
 
 declare module '../requests/request.ts' {
   interface PointReads {
@@ -108,13 +108,8 @@ export function follow(keys: LiveKeys, write: PointWrite): void {
 }
 
 /** Executes the follow-ups so far, in a write that does not run apart. The write must end with the result if that is an error. */
-export function* followNow(keys: LiveKeys): Work<Result> {
-  // A follow-up collects its own events in these.
-  const { written, sideEvents } = keys;
-  const result = yield* withFollowUps(keys, OK);
-  keys.written = written;
-  keys.sideEvents = sideEvents;
-  return result;
+export function followNow(keys: LiveKeys): Work<Result> {
+  return withFollowUps(keys, OK);
 }
 
 /** Wraps the execution of a write that calls `follow`. */
@@ -139,17 +134,13 @@ export function reachingOnDraft<Write>(
 }
 
 function* runOnDraft(keys: LiveKeys, run: (drafted: LiveKeys) => ResultOrWork): Work<Result> {
-  const draft = new Draft(keys.cells);
-  const drafted = new LiveKeys(draft, keys.state);
-  drafted.revision = keys.revision;
-  drafted.written = keys.written;
-  drafted.sideEvents = keys.sideEvents;
-  const result = yield* withFollowUps(drafted, run(drafted));
-  keys.touchedBytes += drafted.touchedBytes;
-  keys.unreportedCost += drafted.takeCost();
-  if (result.type === 'error') keys.written?.clear();
-  else if (draft.isShort) keys.unreportedCost += draft.commitAtOnce(keys.cells);
-  else yield* draft.commit();
+  const drafted = new Drafted(keys, 'part');
+  const result = yield* withFollowUps(drafted.keys, run(drafted.keys));
+  keys.touchedBytes += drafted.keys.touchedBytes;
+  keys.unreportedCost += drafted.keys.takeCost();
+  if (result.type === 'error') return result;
+  if (drafted.isShort) keys.unreportedCost += drafted.draft.commitAtOnce(keys.cells);
+  else yield* drafted.commit();
   return result;
 }
 

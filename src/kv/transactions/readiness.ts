@@ -5,6 +5,7 @@
  */
 
 import { hasKey } from '../../codec/slots.ts';
+import { Draft } from '../drafts/draft.ts';
 import {
   highestPeerRevision,
   isPoint,
@@ -22,7 +23,6 @@ import type { Point } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
 import { isWork } from '../slices.ts';
 import type { Work } from '../work.ts';
-import { Draft } from './draft.ts';
 
 declare module '../requests/request.ts' {
   interface PointReads {

@@ -8,11 +8,12 @@
 
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../codec/bytes.ts';
-import { formOf, isWrite, runPoint } from '../operations/operation.ts';
+import { Drafted } from '../changes/drafted.ts';
+import { recorderOf } from '../changes/recorder.ts';
+import { formOf, isPointWrite, isWrite, runPoint } from '../operations/operation.ts';
 import { answerBytes } from '../operations/request_batch.ts';
 import { readableString } from '../records/chunked_strings.ts';
-import type { CommandWatcher } from '../records/command_watcher.ts';
-import { LiveKeys } from '../records/live_keys.ts';
+import type { LiveKeys } from '../records/live_keys.ts';
 import { answerTooLong, tooManyBytesRead } from '../requests/answers.ts';
 import { DEFECT, defectResult } from '../requests/defect.ts';
 import {
@@ -27,27 +28,19 @@ import {
 import { errorResult, type Result } from '../requests/result.ts';
 import { isWork, recordCost, UNREPORTED_COST } from '../slices.ts';
 import type { Work } from '../work.ts';
-import { Draft } from './draft.ts';
 
 /** @throws CorruptionError, DiskError as writes do. */
-export function* runTransaction(
-  keys: LiveKeys,
-  transaction: Transaction,
-  watcher?: CommandWatcher,
-): Work<Result> {
+export function* runTransaction(keys: LiveKeys, transaction: Transaction): Work<Result> {
   const branch = transaction.guards.length === 0 ? 'success' : yield* branchOf(keys, transaction.guards);
   if (typeof branch !== 'string') return branch;
-  const draft = new Draft(keys.cells);
-  const drafted = new LiveKeys(draft, keys.state);
-  drafted.revision = keys.revision;
-  const results = yield* runPoints(drafted, transaction[branch]);
+  const drafted = new Drafted(keys, 'commands');
+  const results = yield* runPoints(drafted.keys, transaction[branch]);
   // An aborted transaction still counts the bytes that it has read.
-  keys.touchedBytes += drafted.touchedBytes;
+  keys.touchedBytes += drafted.keys.touchedBytes;
   const last = results.at(-1);
   if (last?.type === 'error' && last.reason === 'leaves-shard') return last;
   if (last?.type === 'error' && last !== DEFECT) return aborted(results.length - 1, last.message);
-  if (watcher !== undefined && results.length > 1) yield* watcher.beforeCommit(keys, transaction[branch]);
-  yield* draft.commit();
+  yield* drafted.commit();
   return { type: 'transaction', branch, results };
 }
 
@@ -68,14 +61,17 @@ export function* runPoints(keys: LiveKeys, points: readonly Point[]): Work<Resul
   const results: Result[] = [];
   let bytes = 0;
   let changedBytes = 0;
+  const recorder = recorderOf(keys)?.values ? recorderOf(keys) : null;
   for (const point of points) {
     const before = keys.touchedBytes;
     changedBytes += formOf(point).wholeValueBytes(keys, point);
     if (changedBytes > TRANSACTION_VALUE_BYTES_MAX) return [...results, errorResult('invalid', TOO_MUCH)];
     let result: Result;
     try {
+      if (recorder !== null && isPointWrite(point)) recorder.beginCommand(keys);
       const started = runPoint(keys, point);
       result = isWork(started) ? yield* started : started;
+      if (recorder !== null && isPointWrite(point)) yield* recorder.endCommand(keys, point);
     } catch (error) {
       if (isWrite(point)) throw error;
       result = defectResult(error, 'read');

@@ -9,7 +9,7 @@
  */
 
 import type { Index } from '../../log/entry.ts';
-import { JournaledCells } from '../journaled_cells.ts';
+import { journaledOf } from '../changes/recorder.ts';
 import { type Operation, operation } from '../operations/operation.ts';
 import { storeKey } from '../records/key_space.ts';
 import { kindOfValue } from '../records/kind.ts';
@@ -37,14 +37,14 @@ export const WATCH: Operation = operation('watch', {
   fields: { ...field.ofKeys, since: field.numberOrNull, withTimes: field.optional(field.flag) },
   divide: divideAndList,
   *run(keys, { bucket, keys: names, since, withTimes }): Work<Result> {
-    const { cells } = keys;
     // A long read runs on a pinned state, which has no journal.
     let index: Index = since ?? keys.revision;
-    if (cells instanceof JournaledCells) {
+    const live = journaledOf(keys);
+    if (live !== null) {
       const isRenewed =
         since === null ||
-        !cells.journal.mayHavePut(names.map((key) => ({ key: storeKey(bucket, key), since })));
-      if (isRenewed) index = cells.appliedIndex;
+        !live.journal.mayHavePut(names.map((key) => ({ key: storeKey(bucket, key), since })));
+      if (isRenewed) index = live.appliedIndex;
     }
     const missing: Result = { type: 'list', items: [{ type: 'count', count: index }] };
     const items: Result[] = [];

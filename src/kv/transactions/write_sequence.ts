@@ -28,10 +28,8 @@ export const WRITE_SEQUENCE: Operation = operation('write-sequence', {
   is: 'other-write',
   fields: { writes: field.list(partField) },
   *apply(applying, { writes }): Work<Result> {
-    const { watcher } = applying.store;
     for (const write of writes) {
       const result = yield* runWrite(applying, write);
-      if (watcher !== undefined) yield* watcher.onWriteEnded(applying.keys.state.nowMs);
       if (result.type === 'error') return result;
       yield 1;
     }

@@ -7,8 +7,8 @@
 
 import { linkTables } from '../../backup/follower/checkpoint.ts';
 import { Replay, type ReplayedGroup, type ReplayOptions } from '../../backup/restore/replay.ts';
-import { exportStoredKey } from '../../backup/undo/stored_key.ts';
 import { EnvelopeError } from '../../base/errors.ts';
+import { exportStoredKey } from '../../changes/undo/stored_key.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { hasKey, SLOTS, slotOf } from '../../codec/slots.ts';
 import { copyFile } from '../../directory/file_copy.ts';

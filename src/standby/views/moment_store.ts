@@ -2,10 +2,10 @@
 
 import { assert } from '../../base/assert.ts';
 import { compareBytes } from '../../codec/bytes.ts';
+import { Draft } from '../../kv/drafts/draft.ts';
 import { userRange } from '../../kv/records/key_space.ts';
 import type { PinnedView } from '../../kv/records/key_value_store.ts';
 import { PinnedStore } from '../../kv/shard/pinned_store.ts';
-import { Draft } from '../../kv/transactions/draft.ts';
 import type { ByHandle, DecodedRecord, Handle } from '../../lsm/decoded_record.ts';
 import type { AnyValue } from '../../lsm/large_value.ts';
 import type { Store } from '../../lsm/store.ts';

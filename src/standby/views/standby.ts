@@ -8,7 +8,7 @@
 import { toError } from '../../base/errors.ts';
 import type { Steps } from '../../io/steps.ts';
 import { TurnShare } from '../../io/turn_share.ts';
-import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../kv/journal.ts';
+import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../kv/changes/journal.ts';
 import { isWrite } from '../../kv/operations/operation.ts';
 import type { RequestBatch } from '../../kv/operations/request_batch.ts';
 import type { FollowedChange } from '../../kv/reads/change_pages.ts';

@@ -1,8 +1,8 @@
 /** One group of a view: a state machine that only reads, over the group's pinned state. */
 
 import { SLOTS } from '../../codec/slots.ts';
+import { Journal, type JournalLimits, NO_JOURNAL } from '../../kv/changes/journal.ts';
 import { LOCKED_PAUSE_MS } from '../../kv/expiry/sweep.ts';
-import { Journal, type JournalLimits, NO_JOURNAL } from '../../kv/journal.ts';
 import type { FollowedChange } from '../../kv/reads/change_pages.ts';
 import { readFeed } from '../../kv/reads/feed.ts';
 import { damageGuard } from '../../kv/reads/stepped_reads.ts';

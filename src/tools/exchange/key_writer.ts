@@ -5,8 +5,7 @@
  * Small keys share a transaction. A string has `NX`, and any other key a guard. If guards fail, the reply names the keys that exist,
  * and the others are sent again. A refused batch is retried in halves, which finds the key at fault.
  *
- * A caller that follows the cluster's log can ask for more: that nobody has made or deleted the key since an entry that it has seen.
- * If such a guard fails and no key exists, only the log tells why. The caller catches up, and the rest is sent in smaller batches.
+ * A caller may begin each transaction with commands of its own, which can abort it for some of its keys.
  *
  * A key that outgrows a transaction is built under a temporary name in its slot, and renamed together with its last commands.
  * Each part renews the temporary key's expiry, so a crash leaves nothing for long.
@@ -31,14 +30,11 @@ import { tagOfSlot } from './slot_tags.ts';
 export const BATCH_BYTES = 1024 * 1024;
 /** Each argument counts as this many extra bytes, so that a batch of tiny ones stays below the argument limit. */
 const WORD_BYTES = 16;
-/** Leaves room for the guards, the signatures and the commands on a temporary key. */
+/** Leaves room for the guards, the prelude and the commands on a temporary key. */
 const COMMANDS_MAX = size('whole-key-commands', TRANSACTION_COMMANDS_MAX - 8, 3);
 const TEMPORARY_NAME = 'envelopedb-part:';
 const TEMPORARY_MS = String(10 * 60_000);
 const TEMPORARY_GONE = 'its temporary key was deleted, or has expired';
-const OUTDATED = 'the cluster changes faster than its log can be read, or a client keeps writing this key';
-/** So few rounds part the keys of a batch from those that clients keep deleting. */
-const OUTDATED_SHARES = 8;
 const EXPIRY_VERBS = ['PEXPIREAT', 'EXPIREAT', 'PEXPIRE', 'EXPIRE', 'PERSIST'];
 
 export type Command = readonly Uint8Array[];
@@ -49,32 +45,21 @@ export type KeyOutcome = 'written' | 'kept' | 'abandoned' | { readonly refusal: 
 export interface WholeKey {
   readonly bucket: string;
   readonly key: Uint8Array;
-  /** `ask the log` replaces the one revision that the log names. */
-  readonly ifPresent: 'keep' | 'replace' | 'ask the log';
-}
-
-/** The index in the key's shard up to which nobody has touched the missing key, or the revision that may be replaced. */
-export type Untouched = number | { readonly revision: number } | 'touched';
-
-/** What a caller knows that follows the cluster's log. */
-export interface FollowedLog<Key> {
-  /** Null if only its absence counts. */
-  untouchedUntil(key: Key): Untouched | null;
-  /** Waits until it knows all writes so far. Returns false once `startMs` is too long ago. */
-  catchUp(startMs: number): Steps<boolean>;
-  nowMs(): number;
+  /** `absent`: the `prelude` makes sure of that. */
+  readonly ifPresent: 'keep' | 'replace' | 'absent';
 }
 
 export interface KeyWriterOptions<Key extends WholeKey> {
   readonly writes: NumberedWrites;
   readonly random: Random;
-  readonly log?: FollowedLog<Key> | undefined;
-  /** Without `log` it gets the keys in their order. If it throws, no later batch is sent. */
+  /** It gets the keys in their order. If it throws, no later batch is sent. */
   readonly onOutcome: (key: Key, outcome: KeyOutcome) => void;
   /** Gets each command that was answered an empty array. */
   readonly onEmptyReply?: (key: Key, command: Command) => void;
-  /** Commands before and after those that make these keys appear. They must touch only the keys' shards. */
-  readonly signatures?: (keys: readonly Key[]) => readonly [CommandParts, CommandParts];
+  /** The commands before those that make these keys appear. */
+  readonly prelude?: (keys: readonly Key[]) => readonly CommandParts[];
+  /** Null unless the prelude has made the refusal. Then it tells for each key whether it is to be kept as it is. */
+  readonly keptBy?: (refusal: string, keys: readonly Key[]) => Steps<readonly boolean[] | null>;
 }
 
 interface Pending<Key> {
@@ -177,8 +162,7 @@ export class KeyWriter<Key extends WholeKey> {
     }
     const name = byteTextOf(open.whole.key);
     // A guard and its answer count as commands.
-    const hasGuard = !isPlainString(open) || this.#options.log !== undefined;
-    const commands = !hasGuard ? 1 : open.commands.length + open.expiries.length + 2;
+    const commands = isPlainString(open) ? 1 : open.commands.length + open.expiries.length + 2;
     const fits =
       this.#commands + commands <= COMMANDS_MAX.value &&
       this.#bytes + open.bytes <= BATCH_BYTES &&
@@ -196,7 +180,7 @@ export class KeyWriter<Key extends WholeKey> {
   /** Makes work of the keys that have ended. */
   endBatch(): void {
     if (this.#batch.length === 0) return;
-    this.#work.push(this.#writeInRounds(this.#batch));
+    this.#work.push(this.#writeBatch(this.#batch));
     [this.#batch, this.#commands, this.#bytes] = [[], 0, 0];
     this.#names.clear();
   }
@@ -206,68 +190,41 @@ export class KeyWriter<Key extends WholeKey> {
     return inTurn(this.#work.splice(0));
   }
 
-  *#writeInRounds(batch: readonly Pending<Key>[]): Steps<void> {
-    const startMs = this.#options.log?.nowMs() ?? 0;
-    for (let [left, most] = [batch, batch.length]; ; most = Math.ceil(most / OUTDATED_SHARES)) {
-      for (let at = 0; at < left.length; at += most) yield* this.#writeBatch(left.slice(at, at + most));
-      left = withoutOutcome(left);
-      if (left.length === 0) return;
-      yield* this.#catchUp(left, startMs);
-    }
-  }
-
-  /** Call it for keys of which only the log can tell why their guards have failed. It refuses them if that has gone on for too long. */
-  *#catchUp(outdated: readonly Pending<Key>[], startMs: number): Steps<void> {
-    const { log } = this.#options;
-    assert(log !== undefined, 'a failed guard has a key that exists');
-    if (yield* log.catchUp(startMs)) return;
-    for (const pending of outdated) pending.outcome = { refusal: OUTDATED };
-  }
-
-  /** Reports the keys that have an outcome afterwards. Only outdated ones have none. */
   *#writeBatch(batch: readonly Pending<Key>[]): Steps<void> {
-    for (
-      let left = withoutOutcome(batch), tried = 0;
-      left.length > 0 && left.length !== tried;
-      left = withoutOutcome(left)
-    ) {
-      tried = left.length;
+    for (let left = withoutOutcome(batch); left.length > 0; left = withoutOutcome(left)) {
       const refusal = yield* this.#tryBatch(left);
-      if (refusal === null) continue;
+      if (refusal === null || (yield* this.#keepSome(refusal, left))) continue;
       if (left.length === 1) left[0].outcome = { refusal };
       else {
         yield* this.#writeBatch(batch.slice(0, batch.length >> 1));
         return yield* this.#writeBatch(batch.slice(batch.length >> 1));
       }
     }
-    for (const pending of batch) if (pending.outcome !== null) this.#report(pending);
+    for (const pending of batch) this.#report(pending);
   }
 
-  /** The guard that lets the key appear now, or null if it needs none. A key that has been touched gets its outcome. */
-  #guardOf(pending: Pending<Key>): CommandParts | null {
-    const { whole } = pending;
-    if (whole.ifPresent === 'replace') return null;
-    const index = this.#options.log?.untouchedUntil(whole) ?? null;
-    if (typeof index === 'number') return ['ABSENT', whole.key, 'SINCE', String(index)];
-    if (typeof index === 'object' && index !== null) return ['REV', whole.key, '=', String(index.revision)];
-    if (index === 'touched') pending.outcome = 'kept';
-    return index === 'touched' || (isPlainString(pending) && pending.temporary === null)
-      ? null
-      : ['ABSENT', whole.key];
+  /** Returns whether the prelude has refused some of the keys, which then have their outcome. */
+  *#keepSome(refusal: string, batch: readonly Pending<Key>[]): Steps<boolean> {
+    const { keptBy } = this.#options;
+    const kept =
+      keptBy &&
+      (yield* keptBy(
+        refusal,
+        batch.map(({ whole }) => whole),
+      ));
+    for (const [at, pending] of batch.entries()) if (kept?.[at]) pending.outcome = 'kept';
+    return kept?.includes(true) === true;
   }
 
-  /** Gives at least one key its outcome unless a guard is outdated, or returns the refusal. */
-  *#tryBatch(tried: readonly Pending<Key>[]): Steps<string | null> {
-    const guards = tried.map((pending) => this.#guardOf(pending));
-    const guarded = tried.filter((_pending, at) => guards[at] !== null);
-    const batch = withoutOutcome(tried);
-    if (batch.length === 0) return null;
+  /** Gives at least one key its outcome, or returns the refusal. */
+  *#tryBatch(batch: readonly Pending<Key>[]): Steps<string | null> {
+    const guarded = batch.filter(needsGuard);
     const commands = batch.map(commandsOf);
     const reply = yield* this.#transact(
       batch[0].whole.bucket,
       batch.map(({ whole }) => whole),
       {
-        guards: guards.filter((guard) => guard !== null),
+        guards: guarded.map(({ whole }) => ['ABSENT', whole.key]),
         success: commands.flat(),
         failure: guarded.map(({ whole }) => ['EXISTS', whole.key]),
       },
@@ -275,8 +232,11 @@ export class KeyWriter<Key extends WholeKey> {
     if (typeof reply === 'string') return reply;
     const { holds, results } = reply;
     if (!holds) {
-      for (const [at, pending] of guarded.entries())
-        if (pending.whole.ifPresent === 'keep' && integerOf(results[at]) > 0) pending.outcome = 'kept';
+      for (const [at, pending] of guarded.entries()) if (integerOf(results[at]) > 0) pending.outcome = 'kept';
+      assert(
+        guarded.some(({ outcome }) => outcome !== null),
+        'a failed guard has a key that exists',
+      );
       return null;
     }
     let at = 0;
@@ -328,20 +288,14 @@ export class KeyWriter<Key extends WholeKey> {
     const { bucket, key } = whole;
     const keeps = whole.ifPresent === 'keep';
     const built = temporary.isBuilt ? [['EXISTS', temporary.name]] : [];
-    const failure = [['EXISTS', key], ...built];
-    for (const startMs = this.#options.log?.nowMs() ?? 0; pending.outcome === null;) {
-      // An earlier part only saves work by its guard.
-      const guard = appearing.length === 0 && keeps ? ['ABSENT', key] : this.#guardOf(pending);
-      if (pending.outcome !== null) break;
-      const guards = guard === null ? built : [guard, ...built];
-      const reply = yield* this.#transact(bucket, appearing, { guards, success, failure });
-      if (typeof reply === 'string') pending.outcome = { refusal: reply };
-      else if (reply.holds) return reply.results;
-      else if (keeps && integerOf(reply.results[0]) > 0) pending.outcome = 'kept';
-      else if (temporary.isBuilt && integerOf(reply.results[1]) === 0)
-        pending.outcome = { refusal: TEMPORARY_GONE };
-      else yield* this.#catchUp([pending], startMs);
-    }
+    if (pending.outcome !== null) return null;
+    // An earlier part only saves work by its guard.
+    const guards = keeps ? [['ABSENT', key], ...built] : built;
+    const reply = yield* this.#transact(bucket, appearing, { guards, success, failure: [['EXISTS', key]] });
+    if (typeof reply === 'string') {
+      if (!(yield* this.#keepSome(reply, [pending]))) pending.outcome = { refusal: reply };
+    } else if (reply.holds) return reply.results;
+    else pending.outcome = keeps && integerOf(reply.results[0]) > 0 ? 'kept' : { refusal: TEMPORARY_GONE };
     return null;
   }
 
@@ -359,14 +313,14 @@ export class KeyWriter<Key extends WholeKey> {
       }
     };
     for (const [at, guard] of guards.entries()) words.push(at === 0 ? 'IF' : 'AND', ...guard);
-    const signed = appearing.length === 0 ? undefined : this.#options.signatures?.(appearing);
-    append('THEN', signed === undefined ? success : [signed[0], ...success, signed[1]]);
+    const prelude = appearing.length === 0 ? [] : (this.#options.prelude?.(appearing) ?? []);
+    append('THEN', [...prelude, ...success]);
     if (guards.length > 0) append('ELSE', failure);
     const reply: ClientReply | string = yield* this.#options.writes.send({ bucket, words });
     if (typeof reply === 'string') return reasonIn(reply);
     const [branch, results] = itemsOf(reply);
     const holds = integerOf(branch) === 1;
-    return { holds, results: itemsOf(results).slice(holds && signed !== undefined ? 1 : 0) };
+    return { holds, results: itemsOf(results).slice(holds ? prelude.length : 0) };
   }
 
   #temporaryName(key: Uint8Array): Uint8Array {
@@ -401,10 +355,14 @@ function isPlainString({ commands, expiries }: Pending<WholeKey>): boolean {
   return isWord(words[0], 'SET') && (words.length === 3 || (words.length === 5 && isWord(words[3], 'PXAT')));
 }
 
+function needsGuard(pending: Pending<WholeKey>): boolean {
+  return pending.whole.ifPresent === 'keep' && !isPlainString(pending);
+}
+
 function commandsOf(pending: Pending<WholeKey>): readonly Command[] {
   const { whole, commands, expiries } = pending;
   if (isPlainString(pending)) return whole.ifPresent === 'keep' ? [[...commands[0], NX]] : commands;
-  return [...(whole.ifPresent === 'keep' ? [] : [[DEL, whole.key]]), ...commands, ...expiries];
+  return [...(whole.ifPresent === 'replace' ? [[DEL, whole.key]] : []), ...commands, ...expiries];
 }
 
 function withoutOutcome<Key>(batch: readonly Pending<Key>[]): Pending<Key>[] {

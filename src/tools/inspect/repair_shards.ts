@@ -25,8 +25,8 @@ import {
   definedIndexes,
   titleOf,
 } from '../../kinds/search/repair.ts';
+import { NO_JOURNAL } from '../../kv/changes/journal.ts';
 import { loadState } from '../../kv/expiry/sweep.ts';
-import { NO_JOURNAL } from '../../kv/journal.ts';
 import { decodeWrite } from '../../kv/operations/write_codec.ts';
 import { keysIn } from '../../kv/records/collections.ts';
 import { configurationKey, sessionOfKey, sessionRange, userRange } from '../../kv/records/key_space.ts';

@@ -197,9 +197,9 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'script-events-lost',
     what: "a leader that adopts a script's writes sends none of its keyspace events",
-    file: 'src/kv/state_machine.ts',
-    find: 'executed && mayShortcut ?',
-    replace: 'executed ?',
+    file: 'src/kv/evaluation/workspace.ts',
+    find: 'events: this.#events,',
+    replace: 'events: [],',
   },
   {
     name: 'answered-key-untracked',

@@ -44,7 +44,7 @@ export const FOLLOWER_MUTANTS: readonly Mutant[] = [
   {
     name: 'changes-checkpoint-unconfirmed',
     what: 'the change stream saves its position before the sink has confirmed the events',
-    file: `${TOOL}/changes/change_stream.ts`,
+    file: 'src/changes/stream/change_stream.ts',
     find: '    yield* this.#options.sink.confirm();\n    if (this.#isInterrupted',
     replace: '    if (this.#isInterrupted',
   },
@@ -65,7 +65,7 @@ export const FOLLOWER_MUTANTS: readonly Mutant[] = [
   {
     name: 'repair-skips-deleted-keys',
     what: 'after a switch the change stream keeps the keys that only the lost writes had made',
-    file: `${TOOL}/changes/repair.ts`,
+    file: 'src/changes/stream/repair.ts',
     find: 'if (pass < start.pass) continue;',
     replace: 'if (pass < start.pass || pass < earlier.length) continue;',
   },

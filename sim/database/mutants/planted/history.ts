@@ -94,7 +94,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'restore-keeps-locks',
     what: 'a restore leaves open transactions open',
     file: `${TOOL}/restore/restore_moment.ts`,
-    find: '    replay.endTransactions();\n',
+    find: '  replay.endTransactions();\n',
     replace: '',
   },
   {

@@ -20,8 +20,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'carried-out-where-answered',
     what: 'a read-modify-write is executed only on the replica that replies to the client',
     file: 'src/kv/state_machine.ts',
-    find: 'runPoint(this.#keys, write) : this',
-    replace: "(result === 'wanted' ? runPoint(this.#keys, write) : OK) : this",
+    find: 'runPoint(this.#keys, write)\n',
+    replace: "(result === 'wanted' ? runPoint(this.#keys, write) : OK)\n",
   },
   {
     name: 'guard-ignored',
@@ -33,7 +33,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
   {
     name: 'transaction-reads-the-past',
     what: 'reads in a transaction do not see its own writes',
-    file: 'src/kv/transactions/draft.ts',
+    file: 'src/kv/drafts/draft.ts',
     find: 'if (at >= 0) return this.#valueOf(',
     replace: 'if (at >= 0 && this.appliedIndex > 0) return this.#valueOf(',
   },
@@ -61,8 +61,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
   {
     name: 'feed-without-deletes',
     what: 'a feed omits deleted keys',
-    file: 'src/kv/journaled_cells.ts',
-    find: "    this.#note(key, order === 'after-put' ? ChangeKind.Key : ChangeKind.Delete);\n",
+    file: 'src/kv/changes/recorder.ts',
+    find: "    if (isUserKey(key)) this.note(key, order === 'after-put' ? ChangeKind.Key : ChangeKind.Delete);\n",
     replace: '',
   },
   {
@@ -244,9 +244,9 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'counted-only-where-asked',
     what: 'an increment adds one too few on replicas that do not reply to the client',
     file: 'src/kv/state_machine.ts',
-    find: 'runPoint(this.#keys, write) : this',
+    find: 'runPoint(this.#keys, write)\n',
     replace:
-      "runPoint(this.#keys, result !== 'wanted' && write.type === 'add' ? { ...write, by: write.by - 1n } : write) : this",
+      "runPoint(this.#keys, result !== 'wanted' && write.type === 'add' ? { ...write, by: write.by - 1n } : write)\n",
   },
   {
     name: 'window-begun-in-its-middle',

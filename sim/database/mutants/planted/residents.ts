@@ -152,7 +152,7 @@ export const RESIDENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'handle-passes-draft',
     what: "a handle leads past a draft's own write of the record",
-    file: 'src/kv/transactions/draft.ts',
+    file: 'src/kv/drafts/draft.ts',
     find: 'if (at < 0) return this.#baseByHandle',
     replace: 'if (at < 0 || this.#baseByHandle) return this.#baseByHandle',
   },

@@ -12,7 +12,7 @@ export const ROUND_MUTANTS: readonly Mutant[] = [
   {
     name: 'read-ignores-deletes',
     what: 'a read across shards takes a deleted key for unchanged',
-    file: 'src/kv/journal.ts',
+    file: 'src/kv/changes/journal.ts',
     find: 'isWanted(key);',
     replace: '(kind === ChangeKind.Key && isWanted(key));',
   },

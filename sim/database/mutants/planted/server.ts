@@ -291,9 +291,8 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     name: 'backup-holds-no-tables',
     what: 'compaction removes tables that a backup still reads',
     file: 'src/server/features/backup/backup_source.ts',
-    find: 'backup.held = group.store.holdTables();',
-    replace:
-      'const held = group.store.holdTables(); held.release(); backup.held = { ...held, release: () => {} };',
+    find: 'release } = group.store.holdTables();',
+    replace: 'release: atOnce } = group.store.holdTables(); atOnce(); const release = () => {};',
   },
   {
     name: 'backup-holds-for-ever',
@@ -306,8 +305,8 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     name: 'backup-at-applied-index',
     what: 'a backup claims entries that were applied during the flush',
     file: 'src/server/features/backup/backup_source.ts',
-    find: 'const { flushedIndex: index } = held;',
-    replace: 'const index = group.store.appliedIndex;',
+    find: 'const { flushedIndex: index, tables,',
+    replace: 'const index = group.store.appliedIndex; const { tables,',
   },
   {
     name: 'answered-prefix-resumed',

@@ -10,8 +10,8 @@
  * must still equal those of a replica that applies the whole log without failures.
  */
 import { CorruptionError } from '../../../../src/base/errors.ts';
+import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../../../src/kv/changes/journal.ts';
 import { SWEPT_EXPIRED_KEYS } from '../../../../src/kv/expiry/sweep.ts';
-import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../../../src/kv/journal.ts';
 import { isOnceWrite, isPoint, isWrite } from '../../../../src/kv/operations/operation.ts';
 import { encodeWrite } from '../../../../src/kv/operations/write_codec.ts';
 import { keysIn } from '../../../../src/kv/records/collections.ts';

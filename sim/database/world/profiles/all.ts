@@ -9,6 +9,7 @@ import { MEMBERSHIP } from './membership.ts';
 import { PAUSED_LEADER } from './paused_leader.ts';
 import type { Profile } from './profile.ts';
 import { TABLE_REPAIR } from './table_repair.ts';
+import { UNDO } from './undo.ts';
 
 export const PROFILES: readonly Profile[] = [
   MEMBERSHIP,
@@ -16,6 +17,7 @@ export const PROFILES: readonly Profile[] = [
   PAUSED_LEADER,
   CATCH_UP,
   FLOOD,
+  UNDO,
   ...AUDITED_PROFILES,
 ];
 

@@ -3,7 +3,7 @@
 import { assert } from '../../../base/assert.ts';
 import { size } from '../../../base/sizes.ts';
 import { bytesOfText } from '../../../codec/byte_text.ts';
-import { notify } from '../../../kv/events/key_events.ts';
+import { notify } from '../../../kv/changes/key_events.ts';
 import type { ApplyContext } from '../../../kv/operations/operation.ts';
 import {
   eraseUncounted,

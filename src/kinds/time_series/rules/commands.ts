@@ -1,7 +1,7 @@
 /** TS.CREATERULE and TS.DELETERULE. Each runs in the source's shard, which consults the target and has it changed by a follow-up. */
 
 import { equalBytes } from '../../../codec/bytes.ts';
-import { notify } from '../../../kv/events/key_events.ts';
+import { notify } from '../../../kv/changes/key_events.ts';
 import { storeKey } from '../../../kv/records/key_space.ts';
 import { type LiveKeys, Refused, WrongType } from '../../../kv/records/live_keys.ts';
 import { OK } from '../../../kv/requests/answers.ts';

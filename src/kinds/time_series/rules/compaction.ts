@@ -6,7 +6,7 @@
  */
 
 import { byteTextOf } from '../../../codec/byte_text.ts';
-import { notify } from '../../../kv/events/key_events.ts';
+import { notify } from '../../../kv/changes/key_events.ts';
 import { storeKey } from '../../../kv/records/key_space.ts';
 import { type LiveKeys, Refused } from '../../../kv/records/live_keys.ts';
 import { OK } from '../../../kv/requests/answers.ts';

@@ -2,8 +2,8 @@
 
 import { storedAddress } from '../../../base/address.ts';
 import { withFields } from '../../../io/logger.ts';
+import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../../kv/changes/journal.ts';
 import type { Interpreter } from '../../../kv/evaluation/evaluation.ts';
-import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../../kv/journal.ts';
 import { StateDigest } from '../../../kv/state_digest.ts';
 import { StateMachine } from '../../../kv/state_machine.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';

@@ -10,7 +10,7 @@ import { rarely, sometimes } from '../../../base/rare.ts';
 import { isShortage } from '../../../base/shortage.ts';
 import { hasSlot, SLOTS } from '../../../codec/slots.ts';
 import type { Timer } from '../../../io/clock.ts';
-import { DEFAULT_JOURNAL_LIMITS } from '../../../kv/journal.ts';
+import { DEFAULT_JOURNAL_LIMITS } from '../../../kv/changes/journal.ts';
 import { encodeWrite } from '../../../kv/operations/write_codec.ts';
 import { type Entry, EntryKind, type GroupId } from '../../../log/entry.ts';
 import { type Configuration, encodeConfiguration, memberOf } from '../../../raft/configuration.ts';

@@ -2,7 +2,7 @@
 
 import { utf8 } from '../../../codec/bytes.ts';
 import { LOG_LEVELS } from '../../../io/logger.ts';
-import { EVENTS_SETTING } from '../../../kv/events/event_flags.ts';
+import { EVENTS_SETTING } from '../../../kv/changes/event_flags.ts';
 import { Glob } from '../../../kv/reads/glob.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { DATABASES } from '../../../protocol/databases.ts';

@@ -1,6 +1,6 @@
 /** CONFIG, for the settings of the node and those that other features declare. */
 
-import { EVENTS_SETTING, parseFlags } from '../../../kv/events/event_flags.ts';
+import { EVENTS_SETTING, parseFlags } from '../../../kv/changes/event_flags.ts';
 import { nameOf } from '../../../kv/records/key_name.ts';
 import { invalid, printable } from '../../../protocol/arguments.ts';
 import { ask, type ClientCommand } from '../../../protocol/command.ts';

@@ -1,6 +1,6 @@
 /** Pub/sub across the cluster, and keyspace events. It has frames of its own instead of the bus, with a window for each peer. */
 
-import { EVENTS_SETTING } from '../../../kv/events/event_flags.ts';
+import { EVENTS_SETTING } from '../../../kv/changes/event_flags.ts';
 import { memberOf } from '../../../raft/configuration.ts';
 import { by } from '../families.ts';
 import { feature } from '../feature.ts';

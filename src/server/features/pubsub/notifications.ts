@@ -5,8 +5,8 @@
 
 import { concatBytes, utf8 } from '../../../codec/bytes.ts';
 import type { Clock, Timer } from '../../../io/clock.ts';
-import { sendsEvents, shownFlags } from '../../../kv/events/event_flags.ts';
-import { Channels } from '../../../kv/events/key_events.ts';
+import { sendsEvents, shownFlags } from '../../../kv/changes/event_flags.ts';
+import { Channels } from '../../../kv/changes/key_events.ts';
 import type { FollowedChange } from '../../../kv/reads/change_pages.ts';
 import type { MachineState } from '../../../kv/records/live_keys.ts';
 import type { Result } from '../../../kv/requests/result.ts';

@@ -6,8 +6,8 @@
 import { Queue } from '../../../base/queue.ts';
 import { size } from '../../../base/sizes.ts';
 import type { Clock, Timer } from '../../../io/clock.ts';
-import { sendsEvents } from '../../../kv/events/event_flags.ts';
-import { decodeEvent } from '../../../kv/events/key_events.ts';
+import { sendsEvents } from '../../../kv/changes/event_flags.ts';
+import { decodeEvent } from '../../../kv/changes/key_events.ts';
 import type { FollowedChange } from '../../../kv/reads/change_pages.ts';
 import { userKeyOf } from '../../../kv/records/key_space.ts';
 import { SYSTEM_BUCKET } from '../../../kv/requests/request.ts';

@@ -3,6 +3,7 @@
  * A node confirms its copy with the leader before it looks up a function, so a call never runs a library that was replaced before.
  */
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import { FUNCTIONS_KEY } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { scriptOfLibrary } from '../../../script/library_source.ts';
 import { bytesOf as bytesOfText } from '../../../script/values.ts';
@@ -37,7 +38,7 @@ export class Functions {
   constructor(router: Routing) {
     this.#stored = new SystemValue({
       router,
-      key: 'functions',
+      key: FUNCTIONS_KEY,
       plural: 'libraries',
       limitName: 'max library bytes',
       adopt: (value) => this.#adopt(JSON.parse(fromUtf8(value))),

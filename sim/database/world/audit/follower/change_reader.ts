@@ -4,11 +4,11 @@
  * successor's moments and model, from its first state on.
  */
 
-import { ChangeStream } from '../../../../../src/backup/changes/change_stream.ts';
-import type { ChangeFilter } from '../../../../../src/backup/changes/event.ts';
 import type { Follower } from '../../../../../src/backup/follower/follower.ts';
 import { hasCode } from '../../../../../src/backup/history/history_store.ts';
 import { sometimes } from '../../../../../src/base/rare.ts';
+import { ChangeStream } from '../../../../../src/changes/stream/change_stream.ts';
+import type { ChangeFilter } from '../../../../../src/changes/stream/event.ts';
 import { hasKey } from '../../../../../src/codec/slots.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
 import { isRestoring } from '../../../../../src/kv/expiry/restore_deadlines.ts';

@@ -6,10 +6,11 @@
  * - The ids of a shard ascend, and the events of a transaction are contiguous there.
  */
 
-import type { ChangeEvent, Sink } from '../../../../../src/backup/changes/event.ts';
-import { compareIds } from '../../../../../src/backup/changes/event_id.ts';
 import { Waits } from '../../../../../src/backup/waits.ts';
 import { sometimes } from '../../../../../src/base/rare.ts';
+import type { Sink } from '../../../../../src/changes/stream/change_stream.ts';
+import type { StreamEvent } from '../../../../../src/changes/stream/event.ts';
+import { compareIds } from '../../../../../src/changes/stream/event_id.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
 import { textOf } from '../../../model/reply.ts';
 import type { Life } from './outside_machine.ts';
@@ -22,12 +23,12 @@ export class SinkFailure extends Error {}
 export class EventLog {
   rebuilt = new RebuiltKeys();
   /** The last event of each shard, by its history and first slot. */
-  readonly lastEvents = new Map<string, ChangeEvent>();
+  readonly lastEvents = new Map<string, StreamEvent>();
   /** The share of the sink's calls that fail. */
   failPermille = 0;
   readonly #fail: (what: string) => void;
   /** Without repeats, by id. */
-  readonly #events = new Map<string, ChangeEvent>();
+  readonly #events = new Map<string, StreamEvent>();
   #confirmed = 0;
   /** Those of all events that it has ever got, by id. */
   readonly #contents = new Map<string, string>();
@@ -75,7 +76,7 @@ export class EventLog {
     for (const event of kept) this.#add(event);
   }
 
-  #take(event: ChangeEvent): void {
+  #take(event: StreamEvent): void {
     const content = contentOf(event);
     const first = this.#contents.get(event.id) ?? content;
     this.#contents.set(event.id, content);
@@ -84,7 +85,7 @@ export class EventLog {
     else this.#add(event);
   }
 
-  #add(event: ChangeEvent): void {
+  #add(event: StreamEvent): void {
     const { id, position, transaction } = event;
     const shard = `${position.history} ${position.shard}`;
     const last = this.lastEvents.get(shard);
@@ -95,19 +96,19 @@ export class EventLog {
     this.lastEvents.set(shard, event);
     this.#events.set(id, event);
     try {
-      if (event.op !== 'drop') this.rebuilt.apply(event);
+      if (event.key !== null) this.rebuilt.apply(event);
     } catch (error) {
       if (!(error instanceof WrongEvent)) throw error;
       this.#failAt(event, error.message);
     }
   }
 
-  #failAt(event: ChangeEvent, what: string): void {
+  #failAt(event: StreamEvent, what: string): void {
     this.#fail(`gives a wrong event: ${what}\n${contentOf(event).slice(0, SHOWN_CHARACTERS)}`);
   }
 }
 
-function contentOf(event: ChangeEvent): string {
+function contentOf(event: StreamEvent): string {
   // A Buffer would give the replacer its `toJSON`.
   return JSON.stringify(event, function (this: Record<string, unknown>, name, value) {
     const own = this[name];

@@ -11,7 +11,7 @@ import { EnvelopeError } from '../../../../../src/base/errors.ts';
 import { sometimes } from '../../../../../src/base/rare.ts';
 import { nodeSecrets } from '../../../../../src/io/node/secrets.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
-import { NO_JOURNAL } from '../../../../../src/kv/journal.ts';
+import { NO_JOURNAL } from '../../../../../src/kv/changes/journal.ts';
 import { StateMachine } from '../../../../../src/kv/state_machine.ts';
 import type { Node } from '../../../../../src/server/node/node.ts';
 import { promote } from '../../../../../src/standby/promotion/promote.ts';

@@ -3,7 +3,7 @@
  * event says was there before must be what the earlier events have left, so a missing event shows at the key's next one.
  */
 
-import type { KeyEvent } from '../../../../../src/backup/changes/event.ts';
+import type { KeyEvent } from '../../../../../src/changes/stream/event.ts';
 import type { MemberChange, MemberFields } from '../../../../../src/protocol/kind_changes.ts';
 import { describe, type Reply, textOf } from '../../../model/reply.ts';
 

@@ -11,7 +11,7 @@ import {
 import type { Disk } from '../../../../../src/io/disk.ts';
 import type { Address } from '../../../../../src/io/network.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
-import { NO_JOURNAL } from '../../../../../src/kv/journal.ts';
+import { NO_JOURNAL } from '../../../../../src/kv/changes/journal.ts';
 import { StateMachine } from '../../../../../src/kv/state_machine.ts';
 import { Node, type NodeOptions } from '../../../../../src/server/node/node.ts';
 import { StandbyFiles } from '../../../../../src/standby/node/standby_files.ts';

@@ -1,0 +1,48 @@
+/** An accident is undone amid writers, splits and faults (`../undo/accident.ts`). */
+import { DEFAULT_FLOW } from '../../../../src/raft/flow.ts';
+import { ShardedCluster } from '../shards/sharded_cluster.ts';
+import { ACCIDENT_KEYS, Accident } from '../undo/accident.ts';
+import { allOf, type Profile, quietWorld } from './profile.ts';
+
+const IN_PARTS = ['whole-key-commands', 'lost-page-keys'];
+
+export const UNDO: Profile = {
+  name: 'undo',
+  permille: 150,
+  stormMs: 5000,
+  options(general, random) {
+    const quiet = quietWorld(general);
+    const everyMs = (): number => random.pick([0, 0, 1500, 4000]);
+    return {
+      ...quiet,
+      nodes: random.pick([1, 3]),
+      clients: 0,
+      tuning: {
+        ...quiet.tuning,
+        flow: DEFAULT_FLOW,
+        memtableBytes: 1 << 14,
+        segmentBytes: 1 << 16,
+        stepBytes: 1 << 14,
+      },
+      // The user takes the times of the window from the backup's moments.
+      surroundings: { ...quiet.surroundings, wallClocks: 'together' },
+      faults: {
+        ...quiet.faults,
+        crashEveryMs: everyMs(),
+        partitionEveryMs: everyMs(),
+        resetEveryMs: everyMs(),
+        pauseEveryMs: everyMs(),
+      },
+      maybes: {
+        'late-finish': random.pick([0, 500]),
+        'short-slice': random.pick([0, 100]),
+        'slow-sweep': random.pick([0, 1000]),
+      },
+      tinySizes: [...new Set([...quiet.tinySizes, ...IN_PARTS.filter(() => random.chance(600))])],
+    };
+  },
+  start(world) {
+    const cluster = world.random.fork('undo').chance(500) ? [new ShardedCluster(world, ACCIDENT_KEYS)] : [];
+    return allOf(world, [new Accident(world), ...cluster]);
+  },
+};

@@ -1,0 +1,281 @@
+/**
+ * A user fills a bucket, has an accident in it, and goes on writing there while an operator runs `undo`, again and again, from a
+ * machine with faults of its own. Each write reads its key in the same transaction, so the model knows the order of the two.
+ * Every read must show the user's value or the whole restored one, and once an undo has ended, exactly one of them.
+ */
+
+import type { ArchiverEvent } from '../../../../src/backup/archiver/archiver.ts';
+import { isPassing } from '../../../../src/backup/follower/fetcher.ts';
+import { hasCode } from '../../../../src/backup/history/history_store.ts';
+import { Waits } from '../../../../src/backup/waits.ts';
+import { sometimes } from '../../../../src/base/rare.ts';
+import { Scope } from '../../../../src/changes/undo/scope.ts';
+import { type UndoOptions, undo } from '../../../../src/changes/undo/undo.ts';
+import { ClientError } from '../../../../src/client/client_error.ts';
+import { fromUtf8 } from '../../../../src/codec/bytes.ts';
+import { nodeSecrets } from '../../../../src/io/node/secrets.ts';
+import { runSteps, type Steps } from '../../../../src/io/steps.ts';
+import { bulkBytesOf, itemsOf, type ReadReply } from '../../../../src/protocol/kind_exchange.ts';
+import { BucketLink } from '../../../../src/tools/exchange/bucket_link.ts';
+import { NumberedWrites } from '../../../../src/tools/exchange/numbered_writes.ts';
+import { SimClock } from '../../../env/clock.ts';
+import { SimObjectStore } from '../../../env/object_store.ts';
+import { SimProcess } from '../../../env/process.ts';
+import type { SimRandom } from '../../../env/random.ts';
+import { drawTuning } from '../audit/follower/following.ts';
+import { type Life, OutsideMachine } from '../audit/follower/outside_machine.ts';
+import { ArchiverMachine } from '../audit/history/archiver_machine.ts';
+import { advanceUntil } from '../audit/wire.ts';
+import { PORT } from '../members.ts';
+import { type Actor, repeat } from '../profiles/profile.ts';
+import type { WorldState } from '../state.ts';
+import { UndoModel, type Value } from './undo_model.ts';
+
+const BUCKET = 'accident';
+/** The first letter is the key's type: a string, a list or a stream, which is restored in parts. */
+export const ACCIDENT_KEYS = [...'slx'].flatMap((type) => [0, 1, 2, 3].map((number) => `${type}${number}`));
+const STEP_MS = 100;
+const PATIENCE_MS = 150_000;
+const TIMEOUT_MS = 8000;
+
+type Window = Pick<UndoOptions, 'atMs' | 'untilMs' | 'losses'>;
+
+export class Accident implements Actor {
+  readonly features = ['undo'];
+  operations = 0;
+  readonly #world: WorldState;
+  readonly #random: SimRandom;
+  readonly #model = new UndoModel();
+  readonly #store: SimObjectStore;
+  readonly #archiver: ArchiverMachine;
+  readonly #operator: OutsideMachine;
+  readonly #user: SimProcess;
+  readonly #clock: SimClock;
+  readonly #waits: Waits;
+  readonly #link: BucketLink;
+  readonly #writes: NumberedWrites;
+  readonly #stopStorm: () => void;
+  /** The newest stored moment. */
+  #moment = { timeMs: 0, beganAtMs: -1 };
+  #hasBase = false;
+  /** Neither the history nor the nodes have some of the log, so no undo can end. */
+  #hasGap = false;
+  #window: Window | null = null;
+  #hasUndoEnded = false;
+  #state: 'storm' | 'calm' | 'ended' = 'storm';
+  #written = 0;
+
+  constructor(world: WorldState) {
+    const random = world.random.fork('accident');
+    this.#world = world;
+    this.#random = random;
+    this.#store = new SimObjectStore(random.fork('store'));
+    this.#store.failPermille = random.pick([0, 0, 20]);
+    const following = { intervalMs: 60, baseEveryMs: random.pick([1000, 60_000]), keepMs: 0, graceMs: 2000 };
+    const onEvent = (event: ArchiverEvent): void => this.#onArchived(event);
+    this.#archiver = new ArchiverMachine('archiver', {
+      world,
+      store: this.#store,
+      following,
+      skewMsMax: 0,
+      onEvent,
+    });
+    this.#operator = new OutsideMachine('undo', {
+      world,
+      program: (life) => this.#undo(life),
+      explains: (error) =>
+        isPassing(error) || error instanceof ClientError || (this.#hasGap && hasCode(error, 'GAP')),
+      prepare: () => this.#operator.disk.wipe(),
+    });
+    this.#user = new SimProcess('user', world.scheduler);
+    this.#user.onPanic = (error) => this.#fail(`${error.stack}`);
+    const clock = new SimClock(world.scheduler, this.#user, { offsetMs: 0, driftPpm: 0 });
+    this.#clock = clock;
+    this.#waits = new Waits(clock);
+    const seams = { clock, network: world.network.attach(this.#user, 'user'), secrets: nodeSecrets };
+    this.#link = new BucketLink(
+      { addresses: this.#addresses, bucket: BUCKET, access: {}, timeoutMs: TIMEOUT_MS },
+      seams,
+    );
+    this.#writes = new NumberedWrites(this.#link);
+    this.#user.run(() =>
+      runSteps(
+        this.#live(),
+        clock,
+        () => null,
+        (outcome) => {
+          this.#state = 'ended';
+          // The outcome of the user's last write is then unknown.
+          if (!outcome.ok && !(outcome.error instanceof ClientError)) this.#fail(`${outcome.error.stack}`);
+        },
+      ),
+    );
+    const faultPermille = random.pick([0, 100, 300]);
+    this.#stopStorm = repeat(world, STEP_MS, () => {
+      if (this.#window === null) return;
+      this.#operator.step(faultPermille);
+      if (random.chance(faultPermille / 3)) this.#archiver.disturb();
+    });
+  }
+
+  onCalm(): void {
+    this.#stopStorm();
+    this.#store.failPermille = 0;
+    if (this.#state === 'storm') this.#state = 'calm';
+  }
+
+  finish(): void {
+    const hasEnded = (): boolean => this.#state === 'ended';
+    for (let ms = 0; ms < PATIENCE_MS && !advanceUntil(this.#world, STEP_MS, hasEnded); ms += STEP_MS) {
+      if (this.#world.failed) return;
+      this.#archiver.heal();
+      if (this.#window !== null && !this.#hasUndoEnded) this.#operator.heal();
+    }
+    if (!hasEnded())
+      this.#fail(
+        `${PATIENCE_MS} ms into the calm, ${this.#window ? 'no undo has ended' : 'the backup lacks the accident'}`,
+      );
+    this.#archiver.stop();
+    this.#operator.process.crash();
+    this.#user.crash();
+  }
+
+  get #addresses() {
+    return this.#world.machines.map(({ host }) => ({ host, port: PORT }));
+  }
+
+  #onArchived(event: ArchiverEvent): void {
+    this.#hasGap ||= event.type === 'gap';
+    this.#hasBase ||= event.type === 'base';
+    if (event.type === 'stored') this.#moment = { timeMs: event.log.timeMs, beganAtMs: event.cut.beganAtMs };
+  }
+
+  *#live(): Steps<void> {
+    const [random, model] = [this.#random, this.#model];
+    // A link's first dial is not repeated.
+    do yield* this.#waits.pause(STEP_MS);
+    while (!this.#world.machines.some(({ node }) => node !== null));
+    for (let left = random.between(5, 25); left > 0; left--) yield* this.#write(this.#drawKeys());
+    const atMs = yield* this.#nextMoment();
+    const losses = random.pick(['deletions', 'deletions', 'changes', 'all'] as const);
+    const before = new Map(ACCIDENT_KEYS.map((key) => [key, model.valueOf(key)]));
+    const changed = new Set<string>();
+    for (let left = random.between(1, 6); left > 0; left--) {
+      const keys = this.#drawKeys();
+      yield* this.#write(keys, losses !== 'deletions');
+      for (const key of keys) changed.add(key);
+    }
+    if (losses === 'deletions') yield* this.#lose();
+    else
+      for (const [key, value] of before)
+        if (changed.has(key) && (value.length > 0 || losses === 'all')) model.onLost(key, value);
+    this.#window = { atMs, untilMs: yield* this.#nextMoment(), losses };
+    const thinkMsMax = random.pick([30, 300, 1000]);
+    while (this.#state === 'storm' || !(this.#hasUndoEnded || this.#hasGap)) {
+      yield* this.#waits.pause(random.below(this.#state === 'storm' ? thinkMsMax : 2000));
+      yield* random.chance(500) ? this.#write(this.#drawKeys(), true) : this.#read(ACCIDENT_KEYS);
+    }
+    yield* this.#read(ACCIDENT_KEYS);
+    if (this.#hasUndoEnded) sometimes('the keys after an undo are compared with the model');
+  }
+
+  *#lose(): Steps<void> {
+    const isDrop = this.#random.chance(400);
+    const keys = ACCIDENT_KEYS.filter(() => isDrop || this.#random.chance(600));
+    yield* this.#send(isDrop ? ['DROP', 'BUCKET', BUCKET] : ['DEL', 'never', ...keys]);
+    for (const key of keys) {
+      const value = this.#model.valueOf(key);
+      this.#model.onWritten(key, []);
+      if (value.length > 0) this.#model.onLost(key, value);
+    }
+  }
+
+  /** The time of a stored moment that has all that the user has written, and that can be restored. */
+  *#nextMoment(): Steps<number> {
+    for (const sinceMs = this.#clock.monotonicMs(); !this.#hasBase || this.#moment.beganAtMs <= sinceMs;) {
+      // An idle cluster has no new moments.
+      yield* this.#send(['SET', 'filler', '1'], 'default');
+      yield* this.#waits.pause(40);
+    }
+    return this.#moment.timeMs;
+  }
+
+  #drawKeys(): string[] {
+    return [
+      ...new Set([this.#random.pick(ACCIDENT_KEYS), ...ACCIDENT_KEYS.filter(() => this.#random.chance(60))]),
+    ];
+  }
+
+  *#write(keys: readonly string[], mayDelete = false): Steps<void> {
+    const word = `${++this.#written}-1`;
+    const isDeletion = mayDelete && this.#random.chance(400);
+    const writeOf = (key: string): string[] =>
+      isDeletion
+        ? ['DEL', key]
+        : ({ s: ['SET', key, word], l: ['RPUSH', key, word] }[key[0]] ?? ['XADD', key, word, 'f', 'v']);
+    const found = yield* this.#read(keys, keys.map(writeOf));
+    for (const [at, key] of keys.entries())
+      this.#model.onWritten(key, isDeletion ? [] : key[0] === 's' ? [word] : [...found[at], word]);
+  }
+
+  *#read(keys: readonly string[], then: readonly string[][] = []): Steps<Value[]> {
+    const undoState = this.#hasUndoEnded ? 'ended' : 'may run';
+    const reads = keys.map(
+      (key) => ({ s: ['GET', key], l: ['LRANGE', key, '0', '-1'] })[key[0]] ?? ['XRANGE', key, '-', '+'],
+    );
+    const reply = yield* this.#send([
+      'TXN',
+      'THEN',
+      ...[...reads, ...then].flatMap((words) => [`${words.length}`, ...words]),
+    ]);
+    const found = itemsOf(itemsOf(reply)[1]).slice(0, keys.length).map(valueOfReply);
+    for (const [at, key] of keys.entries()) {
+      const problem = this.#model.onRead(key, found[at], undoState);
+      if (problem !== null) this.#fail(`after ${JSON.stringify(this.#window)}, ${problem}`);
+      this.operations++;
+    }
+    return found;
+  }
+
+  *#send(words: readonly string[], bucket = BUCKET): Steps<ReadReply> {
+    const reply = yield* this.#writes.send({ words, bucket });
+    if (typeof reply === 'string') throw new Error(`${words.join(' ')} is refused: ${reply}`);
+    return reply;
+  }
+
+  *#undo({ disk, clock, network, random }: Life): Steps<void> {
+    if (this.#window === null) return;
+    this.#model.hasUndoBegun = true;
+    const { keys } = yield* undo({
+      ...{ disk, clock, network, random, secrets: nodeSecrets, compressions: [] },
+      ...{ formatTime: String, formatBytes: String, onEvent: () => {} },
+      ...this.#window,
+      memtableBytes: drawTuning(random).memtableBytes,
+      directory: '/scratch',
+      objects: this.#store.attach(clock),
+      addresses: this.#addresses,
+      timeoutMs: TIMEOUT_MS,
+      history: null,
+      scope: new Scope([BUCKET], []),
+      only: [],
+      conflicts: 'keep',
+      isDryRun: false,
+      cluster: 'same',
+      gap: 'refuse',
+    });
+    if (keys.refused > 0) this.#fail(`an undo has refused ${keys.refused} keys`);
+    if (keys.earlier > 0 && keys.restored > 0) sometimes('an undo goes on where another has stopped');
+    this.#hasUndoEnded = true;
+  }
+
+  #fail(what: string): void {
+    this.#world.fail('undo', what);
+  }
+}
+
+/** A stream's value is its ids. */
+function valueOfReply(reply: ReadReply): Value {
+  if (reply.type !== 'array')
+    return bulkBytesOf(reply) === null ? [] : [fromUtf8(bulkBytesOf(reply) ?? new Uint8Array(0))];
+  return itemsOf(reply).flatMap((item) => valueOfReply(item.type === 'array' ? itemsOf(item)[0] : item));
+}
