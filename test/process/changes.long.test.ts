@@ -15,7 +15,7 @@ import { HAS_NODE_RELEASES, nodeRelease } from '../node_release.ts';
 import { ChangesProcess, runChanges } from './changes_process.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { Follower } from './follower.ts';
-import { Broker, HAS_JAVA, PASSWORD } from './kafka/broker.ts';
+import { Broker, HAS_JAVA, PASSWORD, rowsOf } from './kafka/broker.ts';
 import { stoppedAfterTest } from './stopped_after_test.ts';
 
 /** Many of them are wrong if they are applied twice, or out of order. */
@@ -66,7 +66,13 @@ describe.runIf(HAS_JAVA && IS_BUILT)('a change stream to Kafka', () => {
     setTinySizes(['kafka-producer-messages']);
     const closes = vi.spyOn(Producer.prototype, 'close');
     const directory = await StreamDirectory.open(null, 'Kafka');
-    const context = { directory, signal: new AbortController().signal, onTrouble() {}, onProgress() {}, warn() {} };
+    const context = {
+      directory,
+      signal: new AbortController().signal,
+      onTrouble() {},
+      onProgress() {},
+      warn() {},
+    };
     const brokers = [{ host: '127.0.0.1', port: Number(broker.address.split(':')[1]) }];
     const place = {
       brokers,
@@ -105,6 +111,34 @@ describe.runIf(HAS_JAVA && IS_BUILT)('a change stream to Kafka', () => {
       { op: 'd', source: { cause: 'drop' } },
       null,
     ]);
+  });
+
+  it("gives rows to Kafka Connect's default converter and Debezium's transform, with schemas", async () => {
+    await broker.configure('rows', 'cleanup.policy', 'delete');
+    const run = () => runChanges(...wordsFor('rows'), '--to-schemas');
+    await ask(['SET', 'rows', Buffer.from([255]), 'PXAT', EXPIRY]);
+    expect(await run()).toMatchObject({ code: 0 });
+    await ask(['DEL', 'rows'], ['HSET', 'rows', 'f', 'v']);
+    expect(await run()).toMatchObject({ code: 0 });
+    const key = 'bucket=default,key=rows,key_encoding=utf8';
+    const members = '[{"part":"field","before":null,"after":{"field":"f","value":"v"}}]';
+    expect(await rowsOf(await broker.read('rows'))).toEqual([
+      `Struct{${key}} Struct{${key},type=string,value_base64=/w==,expires_at_ms=${EXPIRY}}`,
+      `Struct{${key}} null`,
+      `Struct{${key}} Struct{${key},type=hash,members=${members}}`,
+    ]);
+  });
+
+  it('tells each partition of the end of the snapshot, if asked', async () => {
+    expect(await runChanges(...wordsFor('ends'), '--include', 'Snapshot-End, indexes')).toMatchObject({
+      code: 0,
+    });
+    const messages = await broker.read('ends');
+    expect(messages.map(({ partition }) => partition).sort()).toEqual([0, 1, 2, 3]);
+    expect(JSON.parse(`${messages[0].value}`)).toMatchObject({
+      op: 'm',
+      message: { prefix: 'snapshot-end' },
+    });
   });
 
   it('logs in over TLS, and stops at a wrong password without showing it', async () => {

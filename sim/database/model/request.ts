@@ -180,7 +180,7 @@ export function asResp2(action: Action, reply: Reply): Reply {
   if (/^TS\.(INFO|MGET|M(REV)?RANGE)$/.test(action[0])) return seriesAsResp2(action, reply);
   if (action[0] === 'BF.INFO' && action.length > 2) return reply.slice(1);
   if (action[0] === 'CF.INSERT') return reply.map((isAdded) => (isAdded === 0 ? -1 : isAdded));
-  if (action[0] === 'VLINKS') return reply;
+  if (action[0] === 'VLINKS' || action[0].startsWith('EVAL')) return reply;
   return action.some((word) => /^(WITHSCORES|WITHVALUES|ZPOPMIN|ZPOPMAX)$/.test(word)) ? reply.flat() : reply;
 }
 

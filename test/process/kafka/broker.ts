@@ -23,6 +23,14 @@ export interface StoredMessage {
   readonly value: string | null;
 }
 
+/** The rows that Kafka Connect's default converter and Debezium's `ExtractNewRecordState` make of the messages. */
+export async function rowsOf(messages: readonly StoredMessage[]): Promise<string[]> {
+  const [cwd, jars] = [fileURLToPath(new URL('connect', import.meta.url)), `${JARS}-connect`];
+  await run('mvn', ['-q', '-B', 'dependency:copy-dependencies', `-DoutputDirectory=${jars}`], { cwd });
+  const words = messages.flatMap(({ key, value }) => [key, value ?? '']);
+  return (await run('java', ['-cp', `${jars}/*`, 'Rows.java', ...words], { cwd })).stdout.trim().split('\n');
+}
+
 export class Broker {
   readonly address: string;
   /** Takes the user `ann`, by SCRAM-SHA-512 or PLAIN. */

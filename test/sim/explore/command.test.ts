@@ -28,7 +28,7 @@ function sim(...args: string[]) {
 if (IS_LONG)
   it('a corpus below the gate fails, and the unreached places are named', () => {
     const { status, stdout } = sim('explore', '--minutes', '0', '--jobs', '1', '--corpus', file);
-    expect(stdout).toMatch(/^src\/proxy\/round\.ts: \d+ at lines \d+/m);
+    expect(stdout).toMatch(/^src\/proxy\/proxy_batch\.ts: \d+ at lines \d+/m);
     expect(stdout).toMatch(/^FAILED: proxy [1-7]\d\.\d % is below the gate of 85 %/m);
     expect(stdout).toMatch(/^1 scenarios: 1 held, 0 failed\n$/m);
     expect(status).toBe(1);
