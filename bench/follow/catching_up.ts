@@ -75,7 +75,7 @@ export async function* measureEvents({ writes }: Sizes): AsyncIterable<Row> {
       let lines = 0;
       for await (const _line of createInterface(createReadStream(file, { start }))) lines++;
       if (lines !== written) throw new Error(`${written} writes have made ${lines} events`);
-      return [`events into a file, SET, against ${primaryName}`, figures, '1 time', '2 times'];
+      return [`events into a file, SET, against ${primaryName}`, figures, '1.2 times', '2 times'];
     });
 }
 

@@ -6,10 +6,11 @@
  * to flatten the result.
  */
 
-import { copyRange, utf8 } from '../codec/bytes.ts';
+import { copyWords, utf8 } from '../codec/bytes.ts';
 import type { MemberChange, MemberFields } from '../protocol/kind_changes.ts';
 import { formatField } from '../tools/exchange/json_format.ts';
-import type { StreamEvent } from './stream/event.ts';
+import type { EventEncoder, PlainSet, StreamEvent } from './stream/event.ts';
+import { entryId, FIRST_EVENT } from './stream/event_id.ts';
 
 /** Every line begins with this. */
 export const LINE_START = '{"id":"';
@@ -43,36 +44,112 @@ class Piece<One, Other> {
   }
 }
 
+/** The line of a plain SET up to its key. Consecutive ones mostly differ in the last digits of the index, which it has three times. */
+class SetHead {
+  readonly #op: string;
+  #last: PlainSet | null = null;
+  #bytes: Uint8Array = new Uint8Array(0);
+  /** Where each index ends. */
+  #ends: readonly number[] = [];
+
+  constructor(op: string) {
+    this.#op = op;
+  }
+
+  of(event: PlainSet): Uint8Array {
+    const last = this.#last;
+    const rest = event.index % 1000;
+    const isAlike =
+      last !== null &&
+      event.index >= 1000 &&
+      last.index - (last.index % 1000) === event.index - rest &&
+      last.timeMs === event.timeMs &&
+      last.shard === event.shard &&
+      last.history === event.history &&
+      last.set.bucket === event.set.bucket;
+    if (!isAlike) return this.#format(event);
+    const bytes = this.#bytes;
+    for (const end of this.#ends) {
+      bytes[end - 3] = ZERO + Math.floor(rest / 100);
+      bytes[end - 2] = ZERO + (Math.floor(rest / 10) % 10);
+      bytes[end - 1] = ZERO + (rest % 10);
+    }
+    return bytes;
+  }
+
+  #format(event: PlainSet): Uint8Array {
+    const id = LINE_START + entryId(event);
+    const position = `${id}${FIRST_EVENT}${positionPiece(event.history, event.shard)}${event.index}`;
+    const transaction = position + timePiece(event.timeMs) + entryId(event);
+    this.#last = event;
+    this.#ends = [id.length, position.length, transaction.length];
+    this.#bytes = utf8(transaction + opPiece(this.#op, event.set.bucket));
+    return this.#bytes;
+  }
+}
+
+/** Consecutive values of a field mostly lie in one buffer, so they share its view. */
+class Field {
+  readonly name: string;
+  readonly opening: DataView;
+  #buffer: ArrayBufferLike = new ArrayBuffer(0);
+  #view = new DataView(this.#buffer);
+
+  constructor(name: string) {
+    this.name = name;
+    this.opening = viewOf(utf8(`,"${name}":"`));
+  }
+
+  viewOf({ buffer }: Uint8Array): DataView {
+    if (buffer !== this.#buffer) {
+      this.#buffer = buffer;
+      this.#view = new DataView(buffer);
+    }
+    return this.#view;
+  }
+}
+
 const START = utf8(LINE_START);
-const [KEY, BEFORE, AFTER] = ['key', 'before', 'after'].map((name) => ({
-  name,
-  start: utf8(`,"${name}":"`),
-}));
+const PLAIN_WRITE = utf8(typePiece('string', 'write'));
 
 /** The server makes ids, transactions and types, of ASCII characters that JSON need not escape. */
-export class LineEncoder {
-  readonly #usual = Buffer.allocUnsafe(BUFFER_BYTES);
-  #buffer = this.#usual;
-  #view = viewOf(this.#usual);
+export class LineEncoder implements EventEncoder {
+  /** One is filled while the other is written. */
+  readonly #usual = [Buffer.allocUnsafe(BUFFER_BYTES), Buffer.allocUnsafe(BUFFER_BYTES)];
+  #buffer = this.#usual[0];
+  #view = viewOf(this.#buffer);
   #length = 0;
-  readonly #shard = new Piece<string, number | null>(
-    (history, shard) => `","position":{"history":"${history}","shard":${shard},"index":`,
-  );
-  readonly #time = new Piece<number, null>((ms) => `},"time_ms":${ms},"transaction":"`);
+  readonly #key = new Field('key');
+  readonly #before = new Field('before');
+  readonly #after = new Field('after');
+  readonly #shard = new Piece(positionPiece);
+  readonly #time = new Piece<number, null>(timePiece);
   /** Creates and updates alternate, so each op has its own. */
   readonly #ops = new Map<string, Piece<string, string | null>>();
-  readonly #type = new Piece<string, string>((type, cause) => `,"type":"${type}","cause":"${cause}"`);
+  readonly #type = new Piece(typePiece);
+  readonly #setHeads = [new SetHead('create'), new SetHead('update')];
 
-  /** The result is valid until the next call. */
+  /** The lines of the events that were added since the last call, and of these. They are valid until the next call has ended. */
   encode(events: readonly StreamEvent[]): Buffer {
-    this.#length = 0;
-    for (const event of events) this.#line(event);
+    for (const event of events) this.add(event);
     const lines = this.#buffer.subarray(0, this.#length);
-    this.#use(this.#usual);
+    this.#length = 0;
+    this.#use(this.#usual.reverse()[0]);
     return lines;
   }
 
-  #line(event: StreamEvent): void {
+  /** It writes what `add` does for that event, in half of the time. */
+  addSet(event: PlainSet): void {
+    const { set, before } = event;
+    this.#bytes(this.#setHeads[before === null ? 0 : 1].of(event));
+    this.#field(this.#key, set.payload, set.keyStart, set.keyEnd);
+    this.#bytes(PLAIN_WRITE);
+    if (before !== null) this.#field(this.#before, before.bytes, before.start, before.end);
+    this.#field(this.#after, set.payload, set.keyEnd);
+    this.#ascii('}\n');
+  }
+
+  add(event: StreamEvent): void {
     const { position, op } = event;
     this.#bytes(START);
     this.#ascii(event.id);
@@ -82,10 +159,10 @@ export class LineEncoder {
     this.#ascii(event.transaction);
     this.#bytes(this.#opPiece(op).of(op, event.bucket));
     if (event.key !== null) {
-      this.#field(KEY, event.key);
+      this.#field(this.#key, event.key);
       this.#bytes(this.#type.of(event.type, event.cause));
-      if (event.before !== null) this.#field(BEFORE, event.before);
-      if (event.after !== null) this.#field(AFTER, event.after);
+      if (event.before !== null) this.#field(this.#before, event.before);
+      if (event.after !== null) this.#field(this.#after, event.after);
       if (event.members.length > 0) this.#text(`,"members":${formatMembers(event.members)}`);
       if (event.expiresBeforeMs !== null) this.#ascii(`,"expires_before_ms":${event.expiresBeforeMs}`);
       if (event.expiresAtMs !== null) this.#ascii(`,"expires_at_ms":${event.expiresAtMs}`);
@@ -100,26 +177,25 @@ export class LineEncoder {
   #opPiece(op: string): Piece<string, string | null> {
     let piece = this.#ops.get(op);
     if (piece === undefined) {
-      piece = new Piece((name, bucket) => `","op":"${name}","bucket":${JSON.stringify(bucket)}`);
+      piece = new Piece(opPiece);
       this.#ops.set(op, piece);
     }
     return piece;
   }
 
-  #field({ name, start }: typeof KEY, value: Uint8Array): void {
-    if (value.length <= LOOP_BYTES_MAX) {
-      const buffer = this.#reserve(start.length + value.length + 4);
-      let at = this.#length;
-      for (let from = 0; from < start.length; from++) buffer[at++] = start[from];
-      const end = copyRange(buffer, at, value, 0, value.length);
-      this.#view.setInt32(end, FOUR_SPACES);
-      if (isPlain(this.#view, at, end)) {
-        buffer[end] = QUOTE;
-        this.#length = end + 1;
+  #field(field: Field, bytes: Uint8Array, start = 0, end = bytes.length): void {
+    const [opening, length] = [field.opening, end - start];
+    if (length <= LOOP_BYTES_MAX) {
+      const buffer = this.#reserve(opening.byteLength + length + 1);
+      copyWords(this.#view, this.#length, opening, 0, opening.byteLength);
+      const at = this.#length + opening.byteLength;
+      if (copyIfPlain(this.#view, at, field.viewOf(bytes), bytes.byteOffset + start, length)) {
+        buffer[at + length] = QUOTE;
+        this.#length = at + length + 1;
         return;
       }
     }
-    this.#text(`,${formatField(name, value)}`);
+    this.#text(`,${formatField(field.name, bytes.subarray(start, end))}`);
   }
 
   #digits(number: number): void {
@@ -162,22 +238,47 @@ export class LineEncoder {
   }
 }
 
-function viewOf({ buffer, byteOffset, length }: Buffer): DataView {
+function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
   return new DataView(buffer, byteOffset, length);
 }
 
-/**
- * Whether the bytes are printable ASCII without a quote or a backslash. It tests four at a time, and so up to three after the end.
- * Each term sets a byte's high bit: for one of 0x80 or more, for 0x7f, below a space, for a quote, for a backslash.
- */
-function isPlain(view: DataView, start: number, end: number): boolean {
+function positionPiece(history: string, shard: number | null): string {
+  return `","position":{"history":"${history}","shard":${shard},"index":`;
+}
+
+function timePiece(ms: number): string {
+  return `},"time_ms":${ms},"transaction":"`;
+}
+
+function opPiece(op: string, bucket: string | null): string {
+  return `","op":"${op}","bucket":${JSON.stringify(bucket)}`;
+}
+
+function typePiece(type: string, cause: string): string {
+  return `,"type":"${type}","cause":"${cause}"`;
+}
+
+/** Copies the bytes, and returns whether they are printable ASCII without a quote or a backslash. */
+function copyIfPlain(target: DataView, at: number, source: DataView, start: number, length: number): boolean {
   let flags = 0;
-  for (let at = start; at < end; at += 4) {
-    const word = view.getInt32(at, true);
-    flags |= word | (word + 0x01010101) | (word - FOUR_SPACES);
-    flags |= ((word ^ 0x22222222) - 0x01010101) | ((word ^ 0x5c5c5c5c) - 0x01010101);
+  let done = 0;
+  for (; done + 4 <= length; done += 4) {
+    const word = source.getInt32(start + done, true);
+    target.setInt32(at + done, word, true);
+    flags |= flagsOf(word);
+  }
+  for (; done < length; done++) {
+    const byte = source.getUint8(start + done);
+    target.setUint8(at + done, byte);
+    flags |= flagsOf((FOUR_SPACES << 8) | byte);
   }
   return (flags & 0x80808080) === 0;
+}
+
+/** Each term sets a byte's high bit: for one of 0x80 or more, for 0x7f, below a space, for a quote, for a backslash. */
+function flagsOf(word: number): number {
+  const special = ((word ^ 0x22222222) - 0x01010101) | ((word ^ 0x5c5c5c5c) - 0x01010101);
+  return word | (word + 0x01010101) | (word - FOUR_SPACES) | special;
 }
 
 export function formatMembers(members: readonly MemberChange[]): string {

@@ -3,7 +3,7 @@
  * been confirmed, so it comes again. When the path names another file or none, as after a log rotation, the target syncs the
  * old file and opens the path anew.
  */
-import { statSync, writeFileSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { promisify } from 'node:util';
@@ -16,6 +16,8 @@ import type { StreamEvent } from './stream/event.ts';
 import type { Target } from './target.ts';
 
 const SEARCH_BYTES = 64 * 1024;
+/** A sync begins after this much, so that `confirm` has little left to wait for. */
+const UNSYNCED_BYTES_MAX = 16 * 1024 * 1024;
 
 interface OpenFile {
   readonly handle: FileHandle;
@@ -25,8 +27,13 @@ interface OpenFile {
 export class FileTarget implements Target {
   readonly #path: string;
   readonly #disk: Disk;
-  readonly #encoder = new LineEncoder();
+  readonly encoder = new LineEncoder();
   #file: OpenFile;
+  /** The last lines are written while the next are made. It stays rejected after a failure. */
+  #writing = Promise.resolve();
+  /** Likewise. */
+  #syncing = Promise.resolve();
+  #unsyncedBytes = 0;
 
   private constructor(path: string, disk: Disk, file: OpenFile) {
     this.#path = path;
@@ -42,15 +49,8 @@ export class FileTarget implements Target {
 
   async write(events: readonly StreamEvent[]): Promise<void> {
     await this.#followRotation();
-    const { handle } = this.#file;
-    try {
-      // Writes only reach the page cache. Waiting for a thread to make them took a fifth of the time.
-      writeFileSync(handle.fd, this.#encoder.encode(events));
-    } catch (error) {
-      // If this fails too, the next start cuts the line.
-      await cutTornLine(handle, this.#path).catch(() => {});
-      throw toDiskError('append', this.#path, error);
-    }
+    this.#writing = this.#append(this.encoder.encode(events));
+    this.#writing.catch(() => {});
   }
 
   onMoment(): Promise<void> {
@@ -58,16 +58,42 @@ export class FileTarget implements Target {
   }
 
   async confirm(): Promise<void> {
-    await this.#file.handle.datasync().catch((error: unknown) => {
-      throw toDiskError('sync', this.#path, error);
-    });
+    await this.#writing;
+    await this.#sync();
   }
 
-  close(): Promise<void> {
-    return this.#file.handle.close();
+  async close(): Promise<void> {
+    await this.#writing.catch(() => {});
+    await this.#syncing.catch(() => {});
+    await this.#file.handle.close();
+  }
+
+  async #append(lines: Buffer): Promise<void> {
+    const { handle } = this.#file;
+    try {
+      for (let at = 0; at < lines.length;) at += (await handle.write(lines, at)).bytesWritten;
+    } catch (error) {
+      // If this fails too, the next start cuts the line.
+      await cutTornLine(handle, this.#path).catch(() => {});
+      throw toDiskError('append', this.#path, error);
+    }
+    this.#unsyncedBytes += lines.length;
+    if (this.#unsyncedBytes >= UNSYNCED_BYTES_MAX) this.#sync().catch(() => {});
+  }
+
+  #sync(): Promise<void> {
+    const { handle } = this.#file;
+    this.#unsyncedBytes = 0;
+    this.#syncing = this.#syncing.then(() =>
+      handle.datasync().catch((error: unknown) => {
+        throw toDiskError('sync', this.#path, error);
+      }),
+    );
+    return this.#syncing;
   }
 
   async #followRotation(): Promise<void> {
+    await this.#writing;
     const named = statSync(this.#path, { bigint: true, throwIfNoEntry: false });
     if (named !== undefined && identityOf(named) === this.#file.identity) return;
     await this.confirm();

@@ -12,7 +12,7 @@ const NAME = 'standard output';
 export class ReaderGone extends Error {}
 
 export class OutputTarget implements Target {
-  readonly #encoder = new LineEncoder();
+  readonly encoder = new LineEncoder();
   readonly #output: typeof process.stdout;
   readonly #isFile: boolean;
 
@@ -24,7 +24,7 @@ export class OutputTarget implements Target {
   }
 
   async write(events: readonly StreamEvent[]): Promise<void> {
-    const lines = this.#encoder.encode(events);
+    const lines = this.encoder.encode(events);
     // Node's stream for a file takes a short write, as on a full disk, for a whole one.
     if (this.#isFile) return attempt('append', NAME, () => writeFileSync(this.#output.fd, lines));
     await new Promise<void>((resolve, reject) => {

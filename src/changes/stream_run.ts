@@ -77,6 +77,7 @@ export class StreamRun {
     const run = <Value>(steps: Steps<Value>): Promise<Value> =>
       runToEnd(steps, () => (signal.aborted || this.#isStoppedEarly ? new Error('stopped') : null));
     const sink: Sink = {
+      encoder: target.encoder,
       write: (events) => awaiting(() => target.write(events), signal),
       ...(target.onMoment && { onMoment: (view) => awaiting(async () => target.onMoment?.(view), signal) }),
       confirm: () => awaiting(() => target.confirm(), signal),

@@ -1,6 +1,6 @@
 /** Where the events of a change stream go: a sink with promises, and the retries that those over a network share. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StreamEvent } from './stream/event.ts';
+import type { EventEncoder, StreamEvent } from './stream/event.ts';
 import type { MomentView } from './stream/moment_view.ts';
 import type { StreamDirectory } from './stream_directory.ts';
 
@@ -8,6 +8,8 @@ const FIRST_PAUSE_MS = 100;
 const PAUSE_MS_MAX = 5000;
 
 export interface Target {
+  /** See `Sink`. */
+  readonly encoder?: EventEncoder;
   /** Takes the next events, in order. It may hold a bounded number back until `onMoment` or `confirm`. */
   write(events: readonly StreamEvent[]): Promise<void>;
   /** See `Sink`. */

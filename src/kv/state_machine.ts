@@ -61,7 +61,6 @@ import {
   type Point,
   type PointRead,
   type Request,
-  type RequestOf,
   type ScriptLane,
   SYSTEM_BUCKET,
   type Write,
@@ -84,8 +83,8 @@ type Wanted = 'wanted' | 'not-wanted';
 
 type Started = Result | null | Work<Result | null>;
 
-function isPlainSet(entry: AppliedEntry): entry is AppliedEntry<RequestOf<'set'>> {
-  return entry.write.type === 'set';
+function isPlainSet(entry: AppliedEntry): entry is AppliedEntry<SetInPayload> {
+  return entry.write instanceof SetInPayload;
 }
 
 export class StateMachine {

@@ -2,10 +2,13 @@ import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { LineEncoder } from '../../src/changes/event_json.ts';
 import { parseKafkaUrl } from '../../src/changes/kafka/kafka_url.ts';
+import { eventOfSet } from '../../src/changes/stream/event_batch.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
+import { SetInPayload } from '../../src/kv/requests/set_in_payload.ts';
 import { formatField } from '../../src/tools/exchange/json_format.ts';
 import { sampleEvent } from './sample_event.ts';
 
+const QUOTE = utf8('"');
 const encoder = new LineEncoder();
 const bytes = fc.oneof(
   fc.uint8Array(),
@@ -44,6 +47,34 @@ it('a JSON line treats each byte alike at every place of a value', () => {
       const after = utf8('abcdefg').with(at, byte);
       expect(String(encoder.encode([sampleEvent(1, { after })]))).toContain(formatField('after', after));
     }
+});
+
+it('a plain SET has the line of its event', () => {
+  const set = fc.record({
+    history: fc.constantFrom('abc', 'abc', 'de'),
+    shard: fc.constantFrom(null, null, 12),
+    index: fc.oneof(fc.nat(2100), fc.integer({ min: 2 ** 40, max: 2 ** 40 + 500 })),
+    timeMs: fc.constantFrom(5, 1_800_000_000_000),
+    set: fc
+      .tuple(fc.constantFrom('default', 'Zoë "1"'), bytes, bytes)
+      .map(
+        ([bucket, key, value]) =>
+          new SetInPayload(bucket, Buffer.concat([QUOTE, key, value]), 1, 1 + key.length),
+      ),
+    before: fc.option(
+      bytes.map((value) => ({
+        bytes: Buffer.concat([QUOTE, value, QUOTE]),
+        start: 1,
+        end: 1 + value.length,
+      })),
+    ),
+  });
+  fc.assert(
+    fc.property(fc.array(set, { minLength: 30 }), (sets) => {
+      for (const one of sets) encoder.addSet(one);
+      expect(String(encoder.encode([]))).toBe(String(encoder.encode(sets.map(eventOfSet))));
+    }),
+  );
 });
 
 it('text stays text, and only other bytes are in base64', () => {

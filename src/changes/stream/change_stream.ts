@@ -24,7 +24,7 @@ import type { Steps } from '../../io/steps.ts';
 import { nameOf } from '../../kv/records/key_name.ts';
 import { printable } from '../../protocol/arguments.ts';
 import { Deriver } from './deriver.ts';
-import type { ChangeFilter, Included, StreamEvent } from './event.ts';
+import type { ChangeFilter, EventEncoder, Included, StreamEvent } from './event.ts';
 import { EventBatch } from './event_batch.ts';
 import { MomentView } from './moment_view.ts';
 import { REPAIR_START, Repair, type RepairCursor } from './repair.ts';
@@ -35,6 +35,8 @@ const VERSION = 1;
 const CHECKPOINT_MS = 5000;
 
 export interface Sink {
+  /** If it has one, that gets the events. `write` then gets none, and is to pass on what the encoder has. */
+  readonly encoder?: EventEncoder | undefined;
   /** Takes the next events, in order. It may return before they are durable, but must bound what it holds. */
   write(events: readonly StreamEvent[]): Steps<void>;
   /** It has all events up to a moment. That is at least each second, and before each `confirm` after the snapshot. */
@@ -115,7 +117,9 @@ export class ChangeStream {
     disk.makeDirectory(copyIn(directory));
     for (const parent of [directory, parentOf(directory)]) yield (done) => disk.syncDirectory(parent, done);
     if (file.switching === undefined) yield* removeInSteps(disk, beforeIn(directory));
-    const watcher = new Deriver(new EventBatch(filter, included), (events) => sink.write(events));
+    const watcher = new Deriver(new EventBatch(filter, included, sink.encoder), (events) =>
+      sink.write(events),
+    );
     const follower = yield* Follower.open({ ...options, directory: copyIn(directory), watcher });
     if (file.hasBase && follower.moment === null) {
       yield (done) => follower.close(() => done(null));

@@ -31,10 +31,10 @@ export class Deriver implements ReplayWatcher, EventTaker {
 
   /** Writes the events that are left. Call it after each moment. */
   *flush(): Steps<void> {
-    const events = this.batch.take();
-    if (events.length === 0) return;
-    yield* this.#write(events);
-    this.written += events.length;
+    const { count } = this.batch;
+    if (count === 0) return;
+    yield* this.#write(this.batch.take());
+    this.written += count;
     // A sink that never waits must not keep the event loop from running.
     yield null;
   }

@@ -1,5 +1,7 @@
 /** The events of the change stream. */
 
+import type { StoredValue } from '../../kv/records/stored_value.ts';
+import type { SetInPayload } from '../../kv/requests/set_in_payload.ts';
 import type { MemberChange } from '../../protocol/kind_changes.ts';
 
 /** The log entry that has made a change. The indexes of one key's events never decrease, also across splits. */
@@ -93,6 +95,19 @@ export const INCLUDED = ['indexes', 'functions', 'snapshot-end'] as const;
 export type Included = (typeof INCLUDED)[number];
 
 export type StreamEvent = ChangeEvent | DefinitionEvent | SnapshotEndEvent;
+
+/** The event of a SET that replaces no key or a lasting string. Its bytes are valid only during the call that passes it. */
+export interface PlainSet extends ChangePosition {
+  readonly timeMs: number;
+  readonly set: SetInPayload;
+  readonly before: Pick<StoredValue, 'bytes' | 'start' | 'end'> | null;
+}
+
+/** Takes each event as soon as it is made. */
+export interface EventEncoder {
+  add(event: StreamEvent): void;
+  addSet(set: PlainSet): void;
+}
 
 /** An empty list selects everything. */
 export interface ChangeFilter {

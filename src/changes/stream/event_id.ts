@@ -8,6 +8,9 @@ import type { ChangePosition, StreamEvent } from './event.ts';
 
 const NUMBERS = 4;
 
+/** How the id of an entry's first event ends. */
+export const FIRST_EVENT = ':1:0:0';
+
 /** What the ids of one log entry begin with. */
 export function entryId({ history, shard, index }: ChangePosition): string {
   return `${history}:${shard ?? ''}:${index}`;

@@ -25,14 +25,13 @@ import type {
   ValueVersion,
 } from '../../protocol/kind_changes.ts';
 import type { ChangePosition, KeyEvent } from './event.ts';
-import type { EventBatch } from './event_batch.ts';
+import { type EventBatch, NO_MEMBERS } from './event_batch.ts';
 
 /** An event ends after so many members or bytes. Both decide the ids of events, so their normal values must never change. */
 const EVENT_MEMBERS = size('change-event-members', 256, 2);
 const EVENT_BYTES = 256 * 1024;
 /** What a member's objects count as. */
 const MEMBER_BYTES = 64;
-export const NO_MEMBERS: readonly MemberChange[] = [];
 
 /** What the events of one command share. */
 export interface Origin {

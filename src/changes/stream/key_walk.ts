@@ -49,7 +49,7 @@ export function* forEachKey(batch: EventBatch, walk: KeyWalk, visit: (key: OfKey
     const name = new Uint8Array(iterator.key());
     const key = userKeyOf(name);
     const cost = 2 * recordCost(name.length, iterator.peek().length);
-    if (batch.selects(key.bucket, key.key) && hasKey(walk.shard, key.key)) yield* visit(key);
+    if (batch.selects(key) && hasKey(walk.shard, key.key)) yield* visit(key);
     walk.ordinal++;
     walk.last = name;
     yield batch.isFull ? 'wait' : cost;

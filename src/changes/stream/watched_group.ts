@@ -5,27 +5,22 @@
 
 import { assert } from '../../base/assert.ts';
 import { sometimes } from '../../base/rare.ts';
-import { slabCopy } from '../../codec/slab.ts';
 import { hasKey } from '../../codec/slots.ts';
 import type { AppliedEntry, CommandReader, CommandRecord } from '../../kv/changes/change_record.ts';
 import { bucketRange, lentStoreKey, userKeyOf, userRange } from '../../kv/records/key_space.ts';
 import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
 import type { MachineState } from '../../kv/records/live_keys.ts';
-import { decodeStored, NEVER, PLAIN, storedTag } from '../../kv/records/stored_value.ts';
+import { decodePlaced, NEVER, PLAIN, storedTag } from '../../kv/records/stored_value.ts';
 import { toWallMs } from '../../kv/records/wall_time.ts';
-import type { RequestOf } from '../../kv/requests/request.ts';
+import type { SetInPayload } from '../../kv/requests/set_in_payload.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { ALL_INDEXES, changedIndexes, differences, mayDefine, readLibraries } from './definitions.ts';
-import type { ChangePosition, KeyEvent } from './event.ts';
 import type { EventBatch } from './event_batch.ts';
 import { entryId } from './event_id.ts';
-import { addEventsOfKey, NO_MEMBERS, type Origin, timeless, type Versions } from './key_events.ts';
+import { addEventsOfKey, type Origin, timeless, type Versions } from './key_events.ts';
 import { type Walk, walkKeys } from './key_walk.ts';
 import { addDefinitions } from './notices.ts';
-
-/** How the id of an entry's first event ends. */
-const FIRST_EVENT = ':1:0:0';
 
 export interface EventTaker {
   readonly batch: EventBatch;
@@ -61,35 +56,14 @@ export class WatchedGroup implements CommandReader {
   }
 
   /** It takes a SET that replaces no key or a lasting string. */
-  onPlainSet({ index, timeMs, write, state }: AppliedEntry<RequestOf<'set'>>): boolean {
-    if (state.drops.size > 0) return false;
-    const { bucket, key } = write;
-    if (!this.#batch.selects(bucket, key)) return true;
-    const record = this.#store.peek(lentStoreKey(bucket, key, 0, key.length));
-    const found = record && decodeStored(record);
-    if (found !== null && (storedTag(found) !== PLAIN.tag || found.expiresAtMs !== NEVER)) return false;
-    const position = this.#positionOf(index);
-    const id = entryId(position) + FIRST_EVENT;
-    const [before, after] = [found?.copy() ?? null, slabCopy(write.value)];
-    const event: KeyEvent = {
-      id,
-      position,
-      timeMs: toWallMs(state, timeMs),
-      // V8 then joins the parts once for both.
-      transaction: id.slice(0, -FIRST_EVENT.length),
-      op: found === null ? 'create' : 'update',
-      cause: 'write',
-      bucket,
-      key: slabCopy(key),
-      type: 'string',
-      before,
-      after,
-      members: NO_MEMBERS,
-      expiresBeforeMs: null,
-      expiresAtMs: null,
-      continues: false,
-    };
-    this.#batch.add(event, key.length + (before?.length ?? 0) + after.length);
+  onPlainSet({ index, timeMs, write: set, state }: AppliedEntry<SetInPayload>): boolean {
+    if (state.drops.size > 0 || this.#store.find === undefined) return false;
+    if (!this.#batch.selects(set)) return true;
+    const place = this.#store.find(lentStoreKey(set.bucket, set.payload, set.keyStart, set.keyEnd));
+    const before = place && decodePlaced(place);
+    if (before !== null && (storedTag(before) !== PLAIN.tag || before.expiresAtMs !== NEVER)) return false;
+    const [history, shard] = [this.#history, this.#shard];
+    this.#batch.addSet({ history, shard, index, timeMs: toWallMs(state, timeMs), set, before });
     return true;
   }
 
@@ -111,7 +85,7 @@ export class WatchedGroup implements CommandReader {
       const slots = shard?.sweepFrom === null && shard.end > shard.first ? null : shard;
       for (let ordinal = 0; ordinal < keys.length; ordinal++) {
         const key = userKeyOf(keys[ordinal].key);
-        if (batch.selects(key.bucket, key.key) && hasKey(slots, key.key))
+        if (batch.selects(key) && hasKey(slots, key.key))
           yield* addEventsOfKey(batch, origin, ordinal, key, versions);
         if (keys.length > 1 || batch.isFull) yield batch.isFull ? 'wait' : 2 * recordCost(key.key.length, 0);
       }
@@ -154,16 +128,16 @@ export class WatchedGroup implements CommandReader {
     this.#definitions += changed.length;
   }
 
-  #positionOf(index: number): ChangePosition {
+  get #history(): string {
     const { history } = this.#taker;
     assert(history !== null, 'events have a history');
-    return { history, shard: this.#shard, index };
+    return history;
   }
 
   #origin(command: number): Origin {
     assert(this.#entry !== null, 'a command belongs to an entry');
     const { index, timeMs, write, state } = this.#entry;
-    const position = this.#positionOf(index);
+    const position = { history: this.#history, shard: this.#shard, index };
     const entry = entryId(position);
     const isAcrossShards = write.type === 'txn-commit' || write.type === 'txn-finish';
     return {

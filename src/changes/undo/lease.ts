@@ -6,7 +6,7 @@ import { ClientError } from '../../client/client_error.ts';
 import type { CommandParts } from '../../client/command_connection.ts';
 import type { Clock } from '../../io/clock.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
-import { KEY_IS_TOUCHED, UNDO_HAS_LAPSED, UNDO_LEASE_MS } from '../../kinds/keyspace/undo_commands.ts';
+import { UNDO_HAS_LAPSED, UNDO_LEASE_MS } from '../../kinds/keyspace/undo_commands.ts';
 import { integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
 import { type BucketLink, requireSuccess } from '../../tools/exchange/bucket_link.ts';
 
@@ -42,7 +42,6 @@ export class Lease {
 
   /** For each key, whether anybody has written or deleted it since `begin`. */
   *touched(link: BucketLink, bucket: string, keys: readonly Uint8Array[]): Steps<boolean[]> {
-    if (keys.length === 0) return [];
     const [reply] = yield* link.exchange({ bucket, commands: [['UNDO', 'TOUCHED', this.run, ...keys]] });
     if (reply.type === 'error') throw lapsedOr(reply.text) ?? new ClientError('REPLY', reply.text);
     return itemsOf(reply).map((item) => integerOf(item) === 1);
@@ -51,13 +50,6 @@ export class Lease {
   /** A command that aborts its transaction if one of the keys is touched. */
   check(keys: readonly Uint8Array[]): CommandParts {
     return ['UNDO', 'CHECK', this.run, ...keys];
-  }
-
-  /** Whether `check` is why a transaction was refused. @throws EnvelopeError if the lease has lapsed. */
-  explains(refusal: string): boolean {
-    const lapsed = lapsedOr(refusal);
-    if (lapsed !== null) throw lapsed;
-    return refusal.includes(KEY_IS_TOUCHED);
   }
 
   /** It does not wait long for the cluster, since the lease ends by itself. */

@@ -101,13 +101,9 @@ export class Restorer {
         const mark = ['UNDO', isCopy(batch[0]) ? 'COPIES' : 'RESTORES', lease.run, ...keys];
         return batch[0].isChecked ? [lease.check(keys), mark] : [mark];
       },
-      *keptBy(refusal, batch) {
-        if (!lease?.explains(refusal)) return null;
-        return yield* lease.touched(
-          link,
-          batch[0].bucket,
-          batch.map(({ key }) => key),
-        );
+      *findKept(batch) {
+        const [{ bucket, isChecked }, keys] = [batch[0], batch.map(({ key }) => key)];
+        return lease !== null && isChecked ? yield* lease.touched(link, bucket, keys) : [];
       },
       onOutcome: (writing, outcome) => {
         if (typeof outcome === 'object') assertAllowed(outcome.refusal);
@@ -118,21 +114,13 @@ export class Restorer {
 
   /** @param page Of one bucket. */
   *restore(page: readonly Loss[]): Steps<void> {
-    const { link, conflicts, isDryRun, isCurrent, lease } = this.#options;
+    const { link, conflicts, isDryRun, isCurrent } = this.#options;
     const nowMs = this.#options.wallMs();
     const [absent, changed, doubtful, overwritten]: Loss[][] = [[], [], [], []];
-    const touched =
-      lease === null
-        ? []
-        : yield* lease.touched(
-            link,
-            page[0].bucket,
-            page.map(({ key }) => key),
-          );
-    for (const [at, loss] of page.entries()) {
+    for (const loss of page) {
       if (loss.fate === 'back') this.#report(loss, 'earlier');
       else if (loss.endsAtMs !== NEVER && loss.endsAtMs <= nowMs) this.#report(loss, 'expired');
-      else if (loss.fate === 'touched' || touched[at] || (loss.isThere && !isCurrent))
+      else if (loss.fate === 'touched' || (loss.isThere && !isCurrent))
         (conflicts === 'overwrite' ? overwritten : doubtful).push({ ...loss, fate: 'touched' });
       else if (loss.isThere) changed.push(loss);
       else if (loss.cause === 'made') this.#report(loss, 'unchanged');

@@ -4,7 +4,7 @@ import { PeerRevision } from '../../base/peer_revision.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
 import { setUndos } from '../../kv/expiry/undo_leases.ts';
 import { lastDeletion, lastDrop } from '../../kv/records/deletion_notes.ts';
-import { storeKey } from '../../kv/records/key_space.ts';
+import { lentStoreKey } from '../../kv/records/key_space.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { decodeStored } from '../../kv/records/stored_value.ts';
 import { OK } from '../../kv/requests/answers.ts';
@@ -35,7 +35,7 @@ declare module '../../kv/requests/request.ts' {
 }
 
 export const UNDO_LEASE_MS = 20 * 60_000;
-export const KEY_IS_TOUCHED = 'a key has been written or deleted since the undo began';
+const KEY_IS_TOUCHED = 'a key has been written or deleted since the undo began';
 export const UNDO_HAS_LAPSED = 'no undo of that name is running';
 const RUNS_MAX = 64;
 const RUN = /^\w{1,32}$/;
@@ -144,7 +144,7 @@ function* findTouched(
   const isDropped = lastDrop(cells, bucket) > since;
   const items: Result[] = [];
   for (const key of keys) {
-    const name = storeKey(bucket, key);
+    const name = lentStoreKey(bucket, key, 0, key.length);
     const record = cells.peek(name);
     const value =
       isDropped || (record === null ? lastDeletion(cells, name) : decodeStored(record).revision) > since;

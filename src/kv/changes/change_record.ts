@@ -19,7 +19,8 @@ import { userKeyOf } from '../records/key_space.ts';
 import type { KeyValueStore } from '../records/key_value_store.ts';
 import type { Catalogue, LiveKeys, MachineState } from '../records/live_keys.ts';
 import { decodeStored } from '../records/stored_value.ts';
-import type { RequestOf, Write } from '../requests/request.ts';
+import type { Write } from '../requests/request.ts';
+import type { SetInPayload } from '../requests/set_in_payload.ts';
 import type { Work } from '../work.ts';
 
 export type Presence = 'live' | 'expired' | 'missing';
@@ -83,7 +84,7 @@ export interface CommandReader {
    * A plain SET is its own record, which spares the second state. The store still has the old value.
    * @returns false if it wants the usual record all the same.
    */
-  onPlainSet(entry: AppliedEntry<RequestOf<'set'>>): boolean;
+  onPlainSet(entry: AppliedEntry<SetInPayload>): boolean;
   /** The entry pauses whenever this work waits. */
   onCommand(record: CommandRecord): Work<void>;
 }

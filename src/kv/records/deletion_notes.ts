@@ -8,6 +8,7 @@
  */
 
 import { concatBytes, utf8 } from '../../codec/bytes.ts';
+import { joinInSlab } from '../../codec/slab.ts';
 import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
 import type { Index } from '../../log/entry.ts';
 import { Owner, rangeOf, systemKey } from './key_space.ts';
@@ -37,7 +38,7 @@ export function noteDeletion(
   revision: Index,
 ): void {
   const oldest = catalogue.undos?.[0];
-  if (oldest !== undefined && revision > oldest.index) cells.put(concatBytes([NOTES, key]), noteOf(revision));
+  if (oldest !== undefined && revision > oldest.index) cells.put(joinInSlab([NOTES, key]), noteOf(revision));
 }
 
 /** @param bucket Null: all. */
@@ -52,7 +53,7 @@ export function noteDrop(
 
 /** The revision of the key's last deletion. 0 if none is noted. */
 export function lastDeletion(cells: Cells, key: Uint8Array): Index {
-  return revisionIn(cells.get(concatBytes([NOTES, key])));
+  return revisionIn(cells.get(joinInSlab([NOTES, key])));
 }
 
 export function lastDrop(cells: Cells, bucket: string): Index {

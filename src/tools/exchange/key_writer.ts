@@ -58,8 +58,8 @@ export interface KeyWriterOptions<Key extends WholeKey> {
   readonly onEmptyReply?: (key: Key, command: Command) => void;
   /** The commands before those that make these keys appear. */
   readonly prelude?: (keys: readonly Key[]) => readonly CommandParts[];
-  /** Null unless the prelude has made the refusal. Then it tells for each key whether it is to be kept as it is. */
-  readonly keptBy?: (refusal: string, keys: readonly Key[]) => Steps<readonly boolean[] | null>;
+  /** For each key, whether the prelude would refuse it, so that it is kept as it is. It is asked just before, and after a refusal. */
+  readonly findKept?: (keys: readonly Key[]) => Steps<readonly boolean[]>;
 }
 
 interface Pending<Key> {
@@ -191,9 +191,10 @@ export class KeyWriter<Key extends WholeKey> {
   }
 
   *#writeBatch(batch: readonly Pending<Key>[]): Steps<void> {
+    yield* this.#keepSome(withoutOutcome(batch));
     for (let left = withoutOutcome(batch); left.length > 0; left = withoutOutcome(left)) {
       const refusal = yield* this.#tryBatch(left);
-      if (refusal === null || (yield* this.#keepSome(refusal, left))) continue;
+      if (refusal === null || (yield* this.#keepSome(left))) continue;
       if (left.length === 1) left[0].outcome = { refusal };
       else {
         yield* this.#writeBatch(batch.slice(0, batch.length >> 1));
@@ -203,15 +204,10 @@ export class KeyWriter<Key extends WholeKey> {
     for (const pending of batch) this.#report(pending);
   }
 
-  /** Returns whether the prelude has refused some of the keys, which then have their outcome. */
-  *#keepSome(refusal: string, batch: readonly Pending<Key>[]): Steps<boolean> {
-    const { keptBy } = this.#options;
-    const kept =
-      keptBy &&
-      (yield* keptBy(
-        refusal,
-        batch.map(({ whole }) => whole),
-      ));
+  /** Returns whether the prelude refuses some of the keys, which then have their outcome. */
+  *#keepSome(batch: readonly Pending<Key>[]): Steps<boolean> {
+    const { findKept } = this.#options;
+    const kept = findKept && batch.length > 0 ? yield* findKept(batch.map(({ whole }) => whole)) : null;
     for (const [at, pending] of batch.entries()) if (kept?.[at]) pending.outcome = 'kept';
     return kept?.includes(true) === true;
   }
@@ -219,13 +215,21 @@ export class KeyWriter<Key extends WholeKey> {
   /** Gives at least one key its outcome, or returns the refusal. */
   *#tryBatch(batch: readonly Pending<Key>[]): Steps<string | null> {
     const guarded = batch.filter(needsGuard);
-    const commands = batch.map(commandsOf);
+    const [joined, commands] = [
+      batch.filter(joinsMset),
+      batch.map((pending) => (joinsMset(pending) ? [] : commandsOf(pending))),
+    ];
+    const mset = [MSET];
+    for (const {
+      commands: [[, key, value]],
+    } of joined)
+      mset.push(key, value);
     const reply = yield* this.#transact(
       batch[0].whole.bucket,
       batch.map(({ whole }) => whole),
       {
         guards: guarded.map(({ whole }) => ['ABSENT', whole.key]),
-        success: commands.flat(),
+        success: joined.length === 0 ? commands.flat() : [...commands.flat(), mset],
         failure: guarded.map(({ whole }) => ['EXISTS', whole.key]),
       },
     );
@@ -242,7 +246,11 @@ export class KeyWriter<Key extends WholeKey> {
     let at = 0;
     for (const [place, pending] of batch.entries()) {
       const result = results[at];
-      const isKept = isPlainString(pending) && result.type === 'bulk' && result.value === null;
+      const isKept =
+        pending.whole.ifPresent === 'keep' &&
+        isPlainString(pending) &&
+        result.type === 'bulk' &&
+        result.value === null;
       pending.outcome = isKept ? 'kept' : 'written';
       this.#reportEmpty(pending, commands[place], results, at);
       at += commands[place].length;
@@ -293,7 +301,7 @@ export class KeyWriter<Key extends WholeKey> {
     const guards = keeps ? [['ABSENT', key], ...built] : built;
     const reply = yield* this.#transact(bucket, appearing, { guards, success, failure: [['EXISTS', key]] });
     if (typeof reply === 'string') {
-      if (!(yield* this.#keepSome(reply, [pending]))) pending.outcome = { refusal: reply };
+      if (!(yield* this.#keepSome([pending]))) pending.outcome = { refusal: reply };
     } else if (reply.holds) return reply.results;
     else pending.outcome = keeps && integerOf(reply.results[0]) > 0 ? 'kept' : { refusal: TEMPORARY_GONE };
     return null;
@@ -346,13 +354,17 @@ export class KeyWriter<Key extends WholeKey> {
   }
 }
 
-const [DEL, NX] = ['DEL', 'NX'].map(utf8);
+const [DEL, MSET, NX] = ['DEL', 'MSET', 'NX'].map(utf8);
 
 /** Whether the key is one SET that takes `NX`. */
 function isPlainString({ commands, expiries }: Pending<WholeKey>): boolean {
   if (commands.length !== 1 || expiries.length > 0) return false;
   const [words] = commands;
   return isWord(words[0], 'SET') && (words.length === 3 || (words.length === 5 && isWord(words[3], 'PXAT')));
+}
+
+function joinsMset(pending: Pending<WholeKey>): boolean {
+  return pending.whole.ifPresent !== 'keep' && isPlainString(pending) && pending.commands[0].length === 3;
 }
 
 function needsGuard(pending: Pending<WholeKey>): boolean {
