@@ -13,6 +13,7 @@ import { atLeast, pattern } from './options.ts';
 import { fillStrings, WORKLOADS, type Workload } from './paired_workloads.ts';
 import { processorUs, type Server, startCluster } from './servers.ts';
 import { formatTable } from './table.ts';
+import { sendAll } from './types/commands.ts';
 
 const TURN_SECONDS = 0.2;
 const PORT_OF = { leader: 0, follower: 1, proxy: 3 };
@@ -29,11 +30,12 @@ export const benchPaired = new Command('paired')
     8,
   )
   .option('--only <PATTERN>', 'the workloads whose names match it', pattern, /./)
+  .option('--events <CLASSES>', "turns on these keyspace events, such as KEA, in this checkout's clusters")
   .addHelpText(
     'after',
     "\nEach figure is this checkout's divided by the other's: the geometric mean of the pairs, and its standard error.",
   )
-  .action(async ({ against, pairs, turns, warmUp: warmUpSeconds, only }) => {
+  .action(async ({ against, pairs, turns, warmUp: warmUpSeconds, only, events }) => {
     const workloads = WORKLOADS.filter(({ name }) => only.test(name));
     const programs = [BUILT_MAIN, join(against, 'dist/src/cli/main.js')];
     const ratios = workloads.map((): number[][] => []);
@@ -42,10 +44,12 @@ export const benchPaired = new Command('paired')
       try {
         // The cluster that starts and warms up first idles meanwhile, so the checkouts take that place in turn.
         const inTurn = <T>(two: readonly T[]): readonly T[] => (pair % 2 === 0 ? two.toReversed() : two);
-        for (const program of inTurn(programs)) {
+        for (const [at, program] of inTurn([...programs.entries()])) {
           ProcessCluster.program = [program];
           const cluster = await startCluster();
           servers.push(workloads.some(({ at }) => at === 'proxy') ? await withProxy(cluster) : cluster);
+          if (at === 0 && events !== undefined)
+            await sendAll(cluster.ports[0], 1, () => ['CONFIG', 'SET', 'notify-keyspace-events', events]);
         }
         for (const { ports } of servers) await fillStrings(ports[0]);
         for (const [at, workload] of workloads.entries()) {

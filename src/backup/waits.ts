@@ -1,6 +1,7 @@
 /** The ways in which the concurrent tasks of a backup wait: for time, for each other, and for work begun earlier. */
+import type { Outcome } from '../base/errors.ts';
 import type { Clock } from '../io/clock.ts';
-import type { Steps } from '../io/steps.ts';
+import { runSteps, type Steps } from '../io/steps.ts';
 
 export class Waits {
   readonly #clock: Clock;
@@ -58,4 +59,9 @@ export function begin<Ending extends object>(
     }
     return outcome;
   })();
+}
+
+/** Begins a task at once, like `begin`. */
+export function beginSteps<Value>(clock: Clock, steps: Steps<Value>): Steps<Outcome<Value>> {
+  return begin((done) => runSteps(steps, clock, () => null, done));
 }

@@ -19,6 +19,7 @@ import type { LinkOptions } from '../tools/exchange/bucket_link.ts';
 import { listOf, UsageError, type Values } from './args.ts';
 import { NOT_ALL_COPIED } from './exit_status.ts';
 import { givenPath } from './given.ts';
+import { allocateYoung, spaceOutCollections } from './heap.ts';
 import { settingsOf } from './history_backup.ts';
 import { FORMATS, readTime, withStore } from './history_source.ts';
 import { localTime } from './moment_time.ts';
@@ -35,6 +36,8 @@ export async function runUndo(
   target: Omit<LinkOptions, 'bucket'>,
 ): Promise<void> {
   const choices = choicesOf(values);
+  spaceOutCollections();
+  allocateYoung();
   const printer = new UndoPrinter({ ...choices, format: values.json === true ? 'json' : 'text' });
   const parent = values.scratch === '' ? tmpdir() : givenPath(String(values.scratch));
   let hasWritten = false;

@@ -126,6 +126,7 @@ export interface Description {
     | 'all-but-first'
     | 'all-but-last'
     | 'pairs'
+    | 'pairs-after-first'
     | 'triples'
     | 'carried';
   /** The minimum and maximum number of arguments. */

@@ -148,6 +148,7 @@ const RANGES = {
   two: [1, 2, 1],
   all: [1, -1, 1],
   'all-but-first': [2, -1, 1],
+  'pairs-after-first': [2, -1, 2],
   'all-but-last': [1, -2, 1],
   pairs: [1, -1, 2],
   triples: [1, -1, 3],

@@ -221,7 +221,7 @@ describe.each([1, 3])('with %i shards', (shards) => {
   });
 
   it('a key that a client deletes just before its turn never comes back, also if the undo is killed', () => {
-    setTinySizes(['lost-page-keys']);
+    setTinySizes(['lost-page-keys', 'undo-lanes']);
     onTestFinished(() => setTinySizes([]));
     const { rig, history, client, now } = following(shards);
     ask(client, 'MSET a 1 b 1 c 1 d 1 e 1 f 1 made 1 missing 1 n 1', 'SADD set a');
@@ -282,7 +282,7 @@ it('keeps to its buckets, prefixes and end, through a split and without the back
 });
 
 it('lets a writer win that makes or deletes a key while it runs, and shows no half key', () => {
-  setTinySizes(['whole-key-commands', 'lost-page-keys']);
+  setTinySizes(['whole-key-commands', 'lost-page-keys', 'undo-lanes']);
   onTestFinished(() => setTinySizes([]));
   const { rig, history, client, now } = following(2);
   const entries = (key: string): string[] =>

@@ -26,6 +26,14 @@ it.each([1, 3])(
     expect(client.ask('TXN THEN 5 UNDO CHECK run never popped 3 SET never 1')).toMatch(
       'has been written or deleted',
     );
+    const restores = [
+      'UNDO SET run written 0 deleted 0 early 0 same 0 popped 0',
+      'MGET written deleted early same',
+    ];
+    expect(client.pipeline(...restores)).toEqual([
+      [0, 0, 1, 1, 0],
+      ['2', null, '0', '0'],
+    ]);
     expect(client.pipeline('EXISTS never', 'USE other', 'UNDO TOUCHED run any')).toEqual([0, 'OK', [1]]);
   },
 );

@@ -11,6 +11,8 @@ import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import type { Random } from '../../io/random.ts';
 import type { Steps } from '../../io/steps.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
+import { isWord } from '../../protocol/arguments.ts';
+import { integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
 import type { BucketLink } from '../../tools/exchange/bucket_link.ts';
 import { ExportRun, runTogether } from '../../tools/exchange/export_run.ts';
 import { type KeyOutcome, KeyWriter, type WholeKey } from '../../tools/exchange/key_writer.ts';
@@ -67,7 +69,6 @@ export interface RestorerOptions {
   /** Null in a dry run, and in a cluster that need not be the history's. */
   readonly lease: Lease | null;
   readonly wallMs: () => number;
-  readonly onFinding: (finding: Finding) => void;
 }
 
 interface Writing extends WholeKey {
@@ -82,11 +83,12 @@ interface Conflict {
   readonly since: NonNullable<Finding['since']>;
 }
 
+const SHORT_KEY_BYTES = 1024;
 const COPY_TAKEN = 'another value has that name';
 
 export class Restorer {
-  readonly keys = noCounts();
-  readonly indexes = noCounts();
+  /** The caller takes them away. */
+  readonly findings: Finding[] = [];
   readonly #options: RestorerOptions;
   readonly #writer: KeyWriter<Writing>;
 
@@ -151,8 +153,7 @@ export class Restorer {
     const { bucket, name, commands, remade, state } = index;
     const [first] = commands.keys();
     const report = (outcome: Outcome, more: Partial<Finding> = {}): void => {
-      this.indexes[outcome]++;
-      this.#options.onFinding({ of: 'index', bucket, name: utf8(name), outcome, ...more });
+      this.findings.push({ of: 'index', bucket, name: utf8(name), outcome, ...more });
     };
     if (remade.size === commands.size) return report(state === 'present' ? 'unchanged' : 'earlier');
     if (state === 'dropped') return report('conflict', { since: 'deleted' });
@@ -225,7 +226,9 @@ export class Restorer {
         loss,
       };
     });
+    if (!isDryRun && touches === 'checked' && ifPresent !== 'keep') yield* this.#setStrings(all);
     for (const writing of isDryRun ? [] : all) {
+      if (writing.outcome !== undefined) continue;
       writer.begin(writing);
       for (const words of lost.commandsOf(writing.loss, writing.key)) {
         writer.add(words);
@@ -238,14 +241,32 @@ export class Restorer {
     return all;
   }
 
+  /** The cluster checks short, lasting strings one by one, so a writer among them repeats nothing. If it refuses, they get no outcome. */
+  *#setStrings(all: readonly Writing[]): Steps<void> {
+    const { lost, lease, writes } = this.#options;
+    if (lease === null) return;
+    const words: (string | Uint8Array)[] = ['UNDO', 'SET', lease.run];
+    const strings = all.filter(({ loss, key }) => {
+      const [first, more] =
+        loss.parts === 0 && key.length <= SHORT_KEY_BYTES ? lost.commandsOf(loss, key) : [];
+      const isString = first?.length === 3 && more === undefined && isWord(first[0], 'SET');
+      if (isString) words.push(key, first[2]);
+      return isString;
+    });
+    if (strings.length === 0) return;
+    const reply = yield* writes.send({ bucket: strings[0].bucket, words });
+    if (typeof reply === 'string') return;
+    for (const [at, item] of itemsOf(reply).entries())
+      strings[at].outcome = integerOf(item) === 1 ? 'written' : 'kept';
+  }
+
   #reportWritten(loss: Loss, outcome: KeyOutcome | undefined, ifWritten: Outcome): void {
     if (typeof outcome === 'object') this.#report(loss, 'refused', outcome);
     else this.#report(loss, ifWritten);
   }
 
   #report({ bucket, key }: Loss, outcome: Outcome, more?: Partial<Finding>): void {
-    this.keys[outcome]++;
-    this.#options.onFinding({ of: 'key', bucket, name: key, outcome, ...more });
+    this.findings.push({ of: 'key', bucket, name: key, outcome, ...more });
   }
 }
 
@@ -253,7 +274,7 @@ function isCopy({ key, loss }: Writing): boolean {
   return key !== loss.key;
 }
 
-function noCounts(): Record<Outcome, number> {
+export function noCounts(): Record<Outcome, number> {
   return Object.fromEntries(OUTCOMES.map((outcome) => [outcome, 0])) as Record<Outcome, number>;
 }
 

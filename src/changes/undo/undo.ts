@@ -24,10 +24,11 @@ import { HistoryStore, type NamingStore } from '../../backup/history/history_sto
 import { sumOfIndices } from '../../backup/history/lines.ts';
 import { drawWriter } from '../../backup/history/names.ts';
 import type { Replay } from '../../backup/restore/replay.ts';
-import { Waits } from '../../backup/waits.ts';
+import { beginSteps, Waits } from '../../backup/waits.ts';
 import { type Address, formatAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
-import { EnvelopeError } from '../../base/errors.ts';
+import { type Outcome as Ending, EnvelopeError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
 import type { Random } from '../../io/random.ts';
 import type { Steps } from '../../io/steps.ts';
 import { DEFAULT_BUCKET } from '../../kv/requests/request.ts';
@@ -37,8 +38,8 @@ import { type Candidate, Candidates } from './candidates.ts';
 import { Lease } from './lease.ts';
 import { Losses, type LossesOptions } from './losses.ts';
 import { LostIndexes } from './lost_indexes.ts';
-import { type Loss, LostKeys } from './lost_keys.ts';
-import { type Conflicts, type Finding, type Outcome, Restorer } from './restorer.ts';
+import { LostKeys } from './lost_keys.ts';
+import { type Conflicts, type Finding, noCounts, type Outcome, Restorer } from './restorer.ts';
 import type { Scope } from './scope.ts';
 import { findStart, type Start, type Times } from './start.ts';
 import { Window } from './window.ts';
@@ -46,6 +47,8 @@ import { Window } from './window.ts';
 const CUT_INTERVAL_MS = 250;
 const POLL_MS = 20;
 const RETRY_MS = 200;
+/** So many pages of keys are restored at a time: this process prepares one while the cluster writes the others. */
+const LANES = size('undo-lanes', 3, 1);
 
 export type UndoEvent =
   | { readonly type: 'start'; readonly history: string; readonly momentMs: number }
@@ -134,20 +137,26 @@ interface Following {
   readonly lost: LostKeys;
 }
 
+/** A page that is being restored. */
+interface Running {
+  readonly restorer: Restorer;
+  readonly ending: Steps<Ending<void>>;
+}
+
 class UndoRun {
   /** The failure that has lasted too long, for which the follower was closed. */
   trouble: Error | null = null;
   readonly #options: UndoOptions;
   readonly #lease: Lease;
   readonly #waits: Waits;
-  readonly #link: BucketLink;
-  readonly #writes: NumberedWrites;
+  readonly #lanes: readonly { readonly link: BucketLink; readonly writes: NumberedWrites }[];
   /** One for each address. The first has answered last. */
   readonly #takers: { readonly from: Address; readonly cuts: CutTaker }[];
   #follower: Follower | null = null;
   #lost: LostKeys | null = null;
   #window: Window | null = null;
   readonly #candidates: Candidates;
+  readonly #counts = { key: noCounts(), index: noCounts() };
   /** Whether the losses of this candidate are restored. */
   #isMeant = (_candidate: number): boolean => true;
 
@@ -157,9 +166,11 @@ class UndoRun {
     this.#waits = new Waits(options.clock);
     const newLink = (): BucketLink =>
       new BucketLink({ ...options, bucket: DEFAULT_BUCKET, access: {} }, options);
-    this.#link = newLink();
+    this.#lanes = Array.from({ length: LANES.value }, newLink).map((link) => ({
+      link,
+      writes: new NumberedWrites(link),
+    }));
     this.#lease = new Lease(drawWriter(options.random), newLink(), options.clock);
-    this.#writes = new NumberedWrites(this.#link);
     this.#takers = options.addresses.map((from) => ({
       from,
       cuts: new CutTaker({ ...options, from }, this.#waits),
@@ -170,7 +181,7 @@ class UndoRun {
     const { objects, scope, cluster, losses, untilMs, isDryRun, onEvent } = this.#options;
     assert(losses === 'deletions' || untilMs !== null, 'changes are undone only in a window with an end');
     // A wrong address or password fails here, and at once.
-    requireSuccess(yield* this.#link.exchange({ commands: [['PING']] }));
+    requireSuccess(yield* this.#lanes[0].link.exchange({ commands: [['PING']] }));
     const cut = cluster === 'same' ? yield* this.#takeCut() : null;
     const target = cut && { history: cut.history, address: formatAddress(this.#takers[0].from) };
     const start = yield* findStart(new HistoryStore(objects, this.#waits), this.#options, target);
@@ -194,23 +205,20 @@ class UndoRun {
     const otherCandidates = start.until === null ? this.#choose(start) : 0;
     yield* this.#stopFollowing();
 
-    const restorer = new Restorer({
-      ...this.#options,
-      lease,
-      isCurrent,
-      lost,
-      link: this.#link,
-      writes: this.#writes,
-      wallMs: () => this.#takers[0].cuts.wallMs(),
-      onFinding: (finding) => onEvent({ type: 'finding', ...finding }),
-    });
-    yield* this.#restoreKeys(lost, restorer);
-    for (const index of indexes.all) if (this.#isMeant(index.candidate)) yield* restorer.restoreIndex(index);
-    yield* this.#writes.close();
+    const wallMs = (): number => this.#takers[0].cuts.wallMs();
+    const restorers = this.#lanes.map(
+      (lane) => new Restorer({ ...this.#options, ...lane, lease, isCurrent, lost, wallMs }),
+    );
+    yield* this.#restoreKeys(lost, restorers);
+    for (const index of indexes.all.filter(({ candidate }) => this.#isMeant(candidate))) {
+      yield* restorers[0].restoreIndex(index);
+      this.#report(restorers[0]);
+    }
+    for (const { writes } of this.#lanes) yield* writes.close();
     return {
       otherCandidates,
-      keys: restorer.keys,
-      indexes: restorer.indexes,
+      keys: this.#counts.key,
+      indexes: this.#counts.index,
       shortLived: watcher.shortLived,
       later: watcher.later,
       earlierUndoMs: window.closedBy?.isOwn === false ? window.closedBy.wallMs : null,
@@ -219,7 +227,7 @@ class UndoRun {
   }
 
   *close(): Steps<void> {
-    this.#link.close();
+    for (const { link } of this.#lanes) link.close();
     for (const { cuts } of this.#takers) cuts.close();
     this.#lost?.close();
     yield* this.#stopFollowing();
@@ -306,17 +314,40 @@ class UndoRun {
     return false;
   }
 
-  *#restoreKeys(lost: LostKeys, restorer: Restorer): Steps<void> {
-    let last: Loss | null = null;
-    for (let keys = 0; ;) {
-      yield null;
-      const page = lost.pageAfter(last);
-      if (page.length === 0) return;
-      last = page[page.length - 1];
-      const meant = page.filter(({ candidate }) => this.#isMeant(candidate));
-      if (meant.length > 0) yield* restorer.restore(meant);
-      keys += page.length;
-      this.#options.onEvent({ type: 'restoring', keys, of: lost.count });
+  *#restoreKeys(lost: LostKeys, restorers: readonly Restorer[]): Steps<void> {
+    const { clock, onEvent } = this.#options;
+    const running: Running[] = [];
+    try {
+      let page = lost.pageAfter(null);
+      for (let [keys, turn] = [0, 0]; page.length > 0; page = lost.pageAfter(page[page.length - 1])) {
+        if (running.length === restorers.length) throwIfFailed(yield* this.#awaitOldest(running));
+        const meant = page.filter(({ candidate }) => this.#isMeant(candidate));
+        if (meant.length > 0) {
+          const restorer = restorers[turn++ % restorers.length];
+          running.push({ restorer, ending: beginSteps(clock, restorer.restore(meant)) });
+        }
+        keys += page.length;
+        onEvent({ type: 'restoring', keys, of: lost.count });
+        yield null;
+      }
+      while (running.length > 0) throwIfFailed(yield* this.#awaitOldest(running));
+    } finally {
+      while (running.length > 0) yield* this.#awaitOldest(running);
+    }
+  }
+
+  /** So the findings keep the order of their pages. */
+  *#awaitOldest(running: Running[]): Steps<Ending<void>> {
+    const [{ restorer, ending }] = running.splice(0, 1);
+    const outcome = yield* ending;
+    this.#report(restorer);
+    return outcome;
+  }
+
+  #report({ findings }: Restorer): void {
+    for (const finding of findings.splice(0)) {
+      this.#counts[finding.of][finding.outcome]++;
+      this.#options.onEvent({ type: 'finding', ...finding });
     }
   }
 
@@ -362,6 +393,10 @@ class UndoRun {
       yield* this.#waits.pause(RETRY_MS);
     }
   }
+}
+
+function throwIfFailed(ending: Ending<void>): void {
+  if (!ending.ok) throw ending.error;
 }
 
 function replayOf({ replay }: Follower): Replay {

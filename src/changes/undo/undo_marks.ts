@@ -19,8 +19,10 @@ export class UndoMarks {
   /** Returns the name of the run that begins with this command, if one does. */
   onCommand(command: Write): string | null {
     if (command.type === 'undo-lease') return command.action === 'begin' ? command.run : null;
-    if (command.type === 'undo-mark')
-      for (const key of command.keys) this.#named.set(nameOf({ bucket: command.bucket, key }), command.as);
+    if (command.type === 'undo-mark' || command.type === 'undo-set') {
+      const authorship = command.type === 'undo-set' ? 'restored' : command.as;
+      for (const key of command.keys) this.#named.set(nameOf({ bucket: command.bucket, key }), authorship);
+    }
     for (const signature of signaturesIn(command)) {
       if (signature === 'begins') return '';
       this.#ofAll = signature === 'done' ? null : signature === 'writes' ? 'restored' : 'copies';

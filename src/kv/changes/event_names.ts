@@ -65,6 +65,7 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
   'set-compared': setWithExpiry,
   'set-many-expiring': (write, key) => setWithExpiry(write, key).toReversed(),
   'set-many': replaces('$', 'set'),
+  'undo-set': replaces('$', 'set'),
   'bitmap-set-range': edits('$', 'setrange'),
   append: edits('$', 'append'),
   'set-range': edits('$', 'setrange'),

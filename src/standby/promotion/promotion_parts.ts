@@ -1,11 +1,11 @@
 /** What the steps of `envelopedb promote` share. */
 
-import { begin } from '../../backup/waits.ts';
+import { beginSteps } from '../../backup/waits.ts';
 import { type Address, parseAddresses } from '../../base/address.ts';
 import { EnvelopeError, type Outcome } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Random } from '../../io/random.ts';
-import { runSteps, type Steps } from '../../io/steps.ts';
+import type { Steps } from '../../io/steps.ts';
 import type { PrimaryState, StandbyState } from '../../wire/backup/promotion.ts';
 import type { LinkSeams, PromotionLink } from './promotion_link.ts';
 
@@ -52,9 +52,7 @@ export function* inParallel<Item, Value>(
   items: readonly Item[],
   task: (item: Item) => Steps<Value>,
 ): Steps<Value[]> {
-  const running = items.map((item) =>
-    begin<Outcome<Value>>((done) => runSteps(task(item), clock, () => null, done)),
-  );
+  const running = items.map((item) => beginSteps(clock, task(item)));
   const outcomes: Outcome<Value>[] = [];
   for (const steps of running) outcomes.push(yield* steps);
   return outcomes.map((outcome) => {

@@ -215,21 +215,13 @@ export class KeyWriter<Key extends WholeKey> {
   /** Gives at least one key its outcome, or returns the refusal. */
   *#tryBatch(batch: readonly Pending<Key>[]): Steps<string | null> {
     const guarded = batch.filter(needsGuard);
-    const [joined, commands] = [
-      batch.filter(joinsMset),
-      batch.map((pending) => (joinsMset(pending) ? [] : commandsOf(pending))),
-    ];
-    const mset = [MSET];
-    for (const {
-      commands: [[, key, value]],
-    } of joined)
-      mset.push(key, value);
+    const commands = batch.map(commandsOf);
     const reply = yield* this.#transact(
       batch[0].whole.bucket,
       batch.map(({ whole }) => whole),
       {
         guards: guarded.map(({ whole }) => ['ABSENT', whole.key]),
-        success: joined.length === 0 ? commands.flat() : [...commands.flat(), mset],
+        success: commands.flat(),
         failure: guarded.map(({ whole }) => ['EXISTS', whole.key]),
       },
     );
@@ -246,11 +238,7 @@ export class KeyWriter<Key extends WholeKey> {
     let at = 0;
     for (const [place, pending] of batch.entries()) {
       const result = results[at];
-      const isKept =
-        pending.whole.ifPresent === 'keep' &&
-        isPlainString(pending) &&
-        result.type === 'bulk' &&
-        result.value === null;
+      const isKept = isPlainString(pending) && result.type === 'bulk' && result.value === null;
       pending.outcome = isKept ? 'kept' : 'written';
       this.#reportEmpty(pending, commands[place], results, at);
       at += commands[place].length;
@@ -354,17 +342,13 @@ export class KeyWriter<Key extends WholeKey> {
   }
 }
 
-const [DEL, MSET, NX] = ['DEL', 'MSET', 'NX'].map(utf8);
+const [DEL, NX] = ['DEL', 'NX'].map(utf8);
 
 /** Whether the key is one SET that takes `NX`. */
 function isPlainString({ commands, expiries }: Pending<WholeKey>): boolean {
   if (commands.length !== 1 || expiries.length > 0) return false;
   const [words] = commands;
   return isWord(words[0], 'SET') && (words.length === 3 || (words.length === 5 && isWord(words[3], 'PXAT')));
-}
-
-function joinsMset(pending: Pending<WholeKey>): boolean {
-  return pending.whole.ifPresent !== 'keep' && isPlainString(pending) && pending.commands[0].length === 3;
 }
 
 function needsGuard(pending: Pending<WholeKey>): boolean {

@@ -37,6 +37,7 @@ export const ACCIDENT_KEYS = [...'slx'].flatMap((type) => [0, 1, 2, 3].map((numb
 const STEP_MS = 100;
 const PATIENCE_MS = 150_000;
 const TIMEOUT_MS = 8000;
+const BACKUP_LAG_MS = 500;
 
 type Window = Pick<UndoOptions, 'atMs' | 'untilMs' | 'losses'>;
 
@@ -84,7 +85,7 @@ export class Accident implements Actor {
       world,
       program: (life) => this.#undo(life),
       explains: (error) =>
-        isPassing(error) || error instanceof ClientError || (this.#hasGap && hasCode(error, 'GAP')),
+        isPassing(error) || error instanceof ClientError || (this.#mayLackLog && hasCode(error, 'GAP')),
       prepare: () => this.#operator.disk.wipe(),
     });
     this.#user = new SimProcess('user', world.scheduler);
@@ -138,6 +139,11 @@ export class Accident implements Actor {
     this.#archiver.stop();
     this.#operator.process.crash();
     this.#user.crash();
+  }
+
+  /** The nodes keep so little that they soon delete what a backup has not stored. It notices that only when it goes on. */
+  get #mayLackLog(): boolean {
+    return this.#hasGap || this.#clock.monotonicMs() > this.#moment.beganAtMs + BACKUP_LAG_MS;
   }
 
   get #addresses() {
