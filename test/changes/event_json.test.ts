@@ -49,7 +49,7 @@ it('a JSON line treats each byte alike at every place of a value', () => {
     }
 });
 
-it('a plain SET has the line of its event', () => {
+it('a plain SET has the line of its event', async () => {
   const set = fc.record({
     history: fc.constantFrom('abc', 'abc', 'de'),
     shard: fc.constantFrom(null, null, 12),
@@ -69,7 +69,7 @@ it('a plain SET has the line of its event', () => {
       })),
     ),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(set, { minLength: 30 }), (sets) => {
       for (const one of sets) encoder.addSet(one);
       expect(String(encoder.encode([]))).toBe(String(encoder.encode(sets.map(eventOfSet))));

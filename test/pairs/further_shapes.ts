@@ -42,6 +42,7 @@ const LINES = `
   XPENDING stream group - + 10
   JSON.DEBUG TYPE document
   EXPORTS OPEN BUCKET key
+  UNDO BEGIN run; UNDO RENEW run; UNDO CHECK run $key; UNDO RESTORES run $key; UNDO COPIES run $key
   FT.CURSOR READ products 4503599627370496
   FT.SEARCH products *=>[KNN·10·@at·$parameter] PARAMS 2 point abcd DIALECT 2
   FT.AGGREGATE products * LOAD 1 @code APPLY upper(@code) AS a FILTER exists(@a) SORTBY 1 @a`;
