@@ -401,7 +401,7 @@ const LONE = `
   QUIT
   BACKUP KEEP - 1
   EXPORTS CLOSE 1 0
-  UNDO: UNDO BEGIN run; UNDO TOUCHED run $key; UNDO SET run $own $value; UNDO END run
+  UNDO BEGIN run; UNDO END run
   STANDBY $stateDigest $stateQuestion
   SUCCESSION ASK digest
   SAVE

@@ -42,7 +42,12 @@ const LINES = `
   XPENDING stream group - + 10
   JSON.DEBUG TYPE document
   EXPORTS OPEN BUCKET key
-  UNDO BEGIN run; UNDO RENEW run; UNDO CHECK run $key; UNDO RESTORES run $key; UNDO COPIES run $key
+  UNDO END checks; UNDO BEGIN checks; UNDO CHECK checks $key
+  UNDO END asks; UNDO BEGIN asks; UNDO TOUCHED asks $key
+  UNDO END sets; UNDO BEGIN sets; UNDO SET sets $key $value
+  UNDO BEGIN renews; UNDO RENEW renews
+  UNDO RESTORES run $key
+  UNDO COPIES run $key
   FT.CURSOR READ products 4503599627370496
   FT.SEARCH products *=>[KNN·10·@at·$parameter] PARAMS 2 point abcd DIALECT 2
   FT.AGGREGATE products * LOAD 1 @code APPLY upper(@code) AS a FILTER exists(@a) SORTBY 1 @a`;

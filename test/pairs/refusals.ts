@@ -22,7 +22,8 @@ const isLocal = ({ row, command }: Parsed): boolean =>
   row.access === 'connection' || row.access === 'admin' || command.verb === 'task';
 /** A node answers it without waiting for anything. */
 const isImmediate = ({ command }: Parsed): boolean => command.verb === 'say' || command.verb === 'node';
-const NOT_NESTED = /^(FEED|FLUSHALL|VINDEX|VSEARCH|READ|TXN|SESSION|WATCH|FUNCTION|FT.CURSOR)\b/;
+const NOT_NESTED =
+  /^(FEED|FLUSHALL|VINDEX|VSEARCH|READ|TXN|SESSION|WATCH|FUNCTION|FT.CURSOR|UNDO (BEGIN|RENEW|END))\b/;
 
 export const REFUSALS: readonly Exception[] = [
   {
@@ -111,6 +112,13 @@ export const REFUSALS: readonly Exception[] = [
     applies: named(/^SORT/),
     page: 'types/sort.md',
     quote: 'A cluster with shards refuses it',
+  },
+  {
+    way: /standby/,
+    error: /no undo of that name/,
+    applies: named(/^UNDO/),
+    page: 'undo.md',
+    quote: 'A primary whose members',
   },
   {
     way: /standby/,

@@ -44,6 +44,7 @@ import { HELD as SHARED_ROUNDS } from '../fixtures/with_shared_rounds.ts';
 import { HELD as SKETCHES } from '../fixtures/with_sketches.ts';
 import { HELD as SPANNING_SCRIPTS } from '../fixtures/with_spanning_scripts.ts';
 import { HELD as STAGED_BITMAPS } from '../fixtures/with_staged_bitmaps.ts';
+import { HELD as UNDO } from '../fixtures/with_undo.ts';
 import { HELD } from '../fixtures/with_users.ts';
 import { HELD as VECTORS } from '../fixtures/with_vectors.ts';
 import { IS_LONG } from '../long.ts';
@@ -151,6 +152,7 @@ it.each([
   ['with-staged-bitmaps', '2f6ffefd', STAGED_BITMAPS],
   ['with-indexed-strings', '2105d1cc', INDEXED_STRINGS],
   ['with-fixed-deadlines', 'd02d85e6', FIXED_DEADLINES],
+  ['with-undo', '40b2fa98', UNDO],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
