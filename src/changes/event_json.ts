@@ -77,6 +77,10 @@ class SetHead {
     return bytes;
   }
 
+  forget(): void {
+    this.#last = null;
+  }
+
   #format(event: PlainSet): Uint8Array {
     const id = LINE_START + entryId(event);
     const position = `${id}${FIRST_EVENT}${positionPiece(event.history, event.shard)}${event.index}`;
@@ -107,6 +111,10 @@ class Field {
     }
     return this.#view;
   }
+
+  forget(): void {
+    this.viewOf(START);
+  }
 }
 
 const START = utf8(LINE_START);
@@ -135,6 +143,8 @@ export class LineEncoder implements EventEncoder {
     const lines = this.#buffer.subarray(0, this.#length);
     this.#length = 0;
     this.#use(this.#usual.reverse()[0]);
+    // They would keep a memtable or a long value alive.
+    for (const one of [this.#key, this.#before, this.#after, ...this.#setHeads]) one.forget();
     return lines;
   }
 
