@@ -73,7 +73,7 @@ export async function runUndo(
       if (error instanceof DiskError && error.errno === 'ENOSPC')
         error.message += ': name a directory with room for twice the data as --scratch';
       if (hasWritten) error.message += `\n${REPEATABLE}`;
-      throw error;
+      throw error instanceof AmbiguousUndo ? new UsageError(error.message) : error;
     }
   });
 }

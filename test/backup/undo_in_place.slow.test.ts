@@ -482,3 +482,53 @@ it('takes a key for replaced that one transaction deletes and makes again', () =
   ask(client, 'MULTI', 'DEL replaced', 'HSET replaced b 2', 'EXEC', 'DEL lost');
   expect(runUndo(rig, history, { atMs }).counts).toEqual({ restored: 1 });
 });
+
+describe.each([
+  ['FLUSHDB'],
+  ['MULTI', 'FLUSHDB', 'EXEC'],
+  ['EVAL return(redis.call("FLUSHDB")) 0'],
+  ['EXPIRE a -1', 'PEXPIREAT b 1'],
+])('a later %s that finds no key', (...later) => {
+  it.each([
+    ['DEL a b', 'with'],
+    ['FLUSHALL', 'without'],
+    ['DEL a b', 'without'],
+  ])('keeps away what %s has deleted, %s an end', (accident, end) => {
+    const { rig, history, client, now } = following(2);
+    ask(client, 'MSET a 1 b 1');
+    const atMs = now();
+    ask(client, accident);
+    const untilMs = now();
+    rig.run(2500);
+    ask(client, ...later);
+    const { conflicts } = runUndo(rig, history, { atMs, ...(end === 'with' && { untilMs }) });
+    expect([conflicts, client.ask('DBSIZE')]).toEqual([['a deleted', 'b deleted'], 0]);
+  });
+
+  it('touches the keys of a running undo', () => {
+    const { client } = following(2);
+    ask(client, 'UNDO BEGIN run', ...later);
+    expect(client.ask('UNDO TOUCHED run a b')).toEqual([1, 1]);
+  });
+});
+
+it('takes a flush that is repeated at once for one accident', () => {
+  const { rig, history, client, now } = following(2);
+  ask(client, 'MSET a 1 b 1');
+  const atMs = now();
+  ask(client, 'FLUSHALL', 'FLUSHALL');
+  expect(runUndo(rig, history, { atMs }).counts).toEqual({ restored: 2 });
+});
+
+it('takes back a flush with a bad reload, and a write over a value that has expired meanwhile', () => {
+  const { rig, history, client, now } = following(2);
+  ask(client, 'MSET a 1 b 2 c 3', 'SET session 4 EX 10');
+  const atMs = now();
+  ask(client, 'SET session bad', 'FLUSHDB', 'MSET a bad b bad session bad');
+  const untilMs = now();
+  ask(client, 'SET b later');
+  rig.run(10_000);
+  const { counts } = runUndo(rig, history, { atMs, untilMs, losses: 'changes' });
+  expect(counts).toEqual({ restored: 2, conflict: 1, expired: 1 });
+  expect(client.ask('MGET a b c session')).toEqual(['1', 'later', '3', null]);
+});

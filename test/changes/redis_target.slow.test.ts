@@ -1,5 +1,6 @@
 /** What keeps a real Redis right when events repeat, and when Redis changes behind the stream's back. */
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { setTinySizes } from '../../src/base/sizes.ts';
 import { type RedisOptions, RedisTarget } from '../../src/changes/redis/redis_target.ts';
 import type { KeyEvent } from '../../src/changes/stream/event.ts';
 import type { MomentView } from '../../src/changes/stream/moment_view.ts';
@@ -9,7 +10,7 @@ import { ChangesRig } from '../backup/changes_rig.ts';
 import { EXPIRY, HOST, RealRedis, range } from '../exchange/real_redis.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
 import { eventually } from '../process/cluster.ts';
-import { ShardRig } from '../shards/rig.ts';
+import { keyIn, ShardRig } from '../shards/rig.ts';
 import { inHalfATransaction } from './half_a_transaction.ts';
 import { sampleEvent } from './sample_event.ts';
 
@@ -113,6 +114,38 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
         .join(' '),
     ]);
     expect(await redis.text('DBSIZE')).toBe('2');
+  });
+
+  it('shows whole transactions while it works off more than fits into a MULTI, also through a restart', async () => {
+    setTinySizes(['redis-multi-bytes']);
+    onTestFinished(() => setTinySizes([]));
+    const { redis, open } = await start();
+    const rig = new ShardRig(1);
+    rig.operate('SHARD SPLIT INTO 2');
+    const [changes, client] = [new ChangesRig(rig).start(), rig.client()];
+    const [one, other] = [keyIn(0, 2), keyIn(1, 2)];
+    const [third, filler] = [`{${one}}third`, `{${one}}filler`];
+    const transfer = (from: string, to: string) => `TXN THEN 2 DECR ${from} 2 INCR ${to}`;
+    for (const at of range(20))
+      client.pipeline(transfer(third, one), transfer(one, other), `SET ${filler} ${at}-${'x'.repeat(500)}`);
+    rig.run(1000);
+    changes.take();
+    const byShard = Map.groupBy(changes.events.splice(0), ({ position }) => position.shard);
+    const events = [...byShard.values()].flat();
+    const amounts = async () =>
+      (await redis.text('MGET', one, other, third)).split(' ').map((text) => Number(text) || 0);
+    let target = await open();
+    for (const [at, event] of events.entries()) {
+      if (at === events.length >> 1) {
+        target = await open();
+        await target.write(events.slice(0, at));
+      }
+      await target.write([event]);
+      expect((await amounts()).reduce((sum, amount) => sum + amount)).toBe(0);
+    }
+    expect(await redis.text('EXISTS', filler)).toBe('1');
+    await target.onMoment(changes.view());
+    expect(await amounts()).toEqual([0, 20, -20]);
   });
 
   it('expires keys by itself, and gets a collection anew that the cluster has prolonged meanwhile', async () => {

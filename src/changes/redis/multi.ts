@@ -20,6 +20,8 @@ export interface Write {
   readonly bytes: number;
   /** `early` and `whole`: see `MomentView`. Their ids mean nothing. */
   readonly origin: 'stream' | 'early' | 'whole';
+  /** See `defer`. Only the mark passes it. */
+  readonly isDeferred?: true;
 }
 
 /** Redis has refused a command. */

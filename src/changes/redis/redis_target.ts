@@ -6,10 +6,14 @@
  *
  * Redis expires keys by itself. It lags, so a later event may change a collection that it has let expire. That key is **owed**: its
  * events are skipped, and it is written whole at the next moment.
+ *
+ * After an outage, the events up to the next moment may be too many for one MULTI. The transactions across shards are then
+ * **deferred**: their keys are owed, and so are those of each later transaction that writes an owed key.
  */
 
 import { randomUUID } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { size } from '../../base/sizes.ts';
 import { bytesOfText } from '../../codec/byte_text.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
@@ -25,6 +29,7 @@ import { isAcrossShards } from '../stream/event_id.ts';
 import type { MomentView } from '../stream/moment_view.ts';
 import type { StreamDirectory } from '../stream_directory.ts';
 import { retrying, type Target, type TargetContext } from '../target.ts';
+import { defer } from './deferred.ts';
 import { isPartial, Multi, nameOf, type Omission, type Write, writeOf } from './multi.ts';
 import { RedisLink } from './redis_link.ts';
 import { MARK, type Mark, MarkKeeper, type MarkOptions, partOf, progressOf, select } from './redis_mark.ts';
@@ -42,6 +47,7 @@ interface Saved extends Pick<Mark, 'stream' | 'last' | 'databases'> {
   readonly stage: Stage;
   /** The names of the keys that the next run must write whole. Null as long as Redis has the shifted expiries of 2.0.0. */
   readonly owed: readonly string[] | null;
+  readonly defers?: boolean;
 }
 
 /** What a MULTI that ends at a moment has besides its writes. */
@@ -56,7 +62,10 @@ interface Ending {
 /** A MULTI ends with the first transaction that takes it past this size. Redis serves nobody else while it executes one. */
 const MULTI_BYTES = 1024 * 1024;
 /** A transaction is cut only beyond this size. */
-const MULTI_BYTES_MAX = 64 * 1024 * 1024;
+const MULTI_BYTES_MAX = size('redis-multi-bytes', 64 * 1024 * 1024, 2000);
+/** More keys do not fit into one MULTI anyway. */
+const DEFERRED_KEYS_MAX = 500_000;
+const NO_KEYS: ReadonlySet<string> = new Set();
 const OMISSIONS_SHOWN = 100;
 /** What PTTL answers for a key without an expiry. */
 const LASTING = -1;
@@ -72,7 +81,10 @@ export class RedisTarget implements Target {
   readonly #omissions: Map<string, string>;
   #pending: Write[] = [];
   #pendingBytes = 0;
+  /** `#pendingBytes` when the last transaction began. */
+  #transactionAt = 0;
   #hasPendingHalf = false;
+  #defers: boolean;
   /** Both have the names of keys. */
   readonly #owed: Set<string>;
   #early = { history: '', keys: new Set<string>() };
@@ -97,6 +109,7 @@ export class RedisTarget implements Target {
     this.#marks = new MarkKeeper(this.#link, options, { stream, last, databases });
     this.#omissions = new Map(Object.entries(omissions));
     this.#owed = new Set(owed);
+    this.#defers = this.#saved.defers === true;
   }
 
   /** @throws EnvelopeError `TARGET` */
@@ -131,8 +144,12 @@ export class RedisTarget implements Target {
       // The event has the key as it was before the part that Redis has got early.
       if (event.cause === 'clock' && this.#early.keys.has(nameOf(event))) this.#owed.add(nameOf(event));
       const isBetween = isOfWalk(event) || event.transaction !== this.#pending.at(-1)?.event.transaction;
-      if (this.#pendingBytes >= (isBetween && !this.#hasPendingHalf ? MULTI_BYTES : MULTI_BYTES_MAX))
+      if (isBetween) this.#transactionAt = this.#pendingBytes;
+      const bytes = this.#pendingBytes - (isBetween ? 0 : this.#transactionAt);
+      if (bytes >= (isBetween && !this.#hasPendingHalf ? MULTI_BYTES : MULTI_BYTES_MAX.value)) {
+        this.#defers ||= isBetween && this.#hasPendingHalf;
         await this.#flush();
+      }
       this.#add(event, 'stream');
       this.#hasPendingHalf ||= isAcrossShards(event);
     }
@@ -150,14 +167,18 @@ export class RedisTarget implements Target {
       libraries: version === this.#librariesVersion ? null : view.libraries(),
     });
     this.#librariesVersion = version;
-    if (isWhole && this.#owed.size > 0) await this.#writeOwed(view);
+    if (!isWhole) return;
+    if (this.#owed.size > 0) await this.#writeOwed(view);
+    this.#defers = false;
   }
 
   async confirm(): Promise<void> {
+    this.#defers ||= this.#hasPendingHalf;
     if (this.#pending.length > 0) await this.#flush();
     const { last, databases } = this.#marks.mark;
     const omissions = Object.fromEntries(this.#omissions);
-    await this.#save({ last, databases, omissions, owed: [...this.#owed.union(this.#early.keys)] });
+    const owed = [...this.#owed.union(this.#early.keys)];
+    await this.#save({ last, databases, omissions, owed, defers: this.#defers });
     this.#marks.confirmed = last;
   }
 
@@ -209,7 +230,7 @@ export class RedisTarget implements Target {
         this.#add(event, 'early');
         keys.add(nameOf(event));
       }
-      if (this.#pendingBytes > bytes + MULTI_BYTES_MAX) {
+      if (this.#pendingBytes > bytes + MULTI_BYTES_MAX.value) {
         [this.#pending.length, this.#pendingBytes] = [count, bytes];
         return false;
       }
@@ -223,7 +244,8 @@ export class RedisTarget implements Target {
     const keys = [...this.#owed].map(keyOfName);
     const send = async (events: readonly KeyEvent[]): Promise<void> => {
       for (const event of events) this.#add(event, 'whole');
-      await (this.#pendingBytes >= MULTI_BYTES ? this.#flush() : nextTurn());
+      const bytesMax = this.#defers ? MULTI_BYTES_MAX.value : MULTI_BYTES;
+      await (this.#pendingBytes >= bytesMax ? this.#flush() : nextTurn());
     };
     await this.#save({ owed: [...this.#owed.union(this.#early.keys)] });
     for (const events of view.wholeKeys(keys)) await send(events);
@@ -249,16 +271,21 @@ export class RedisTarget implements Target {
 
   /** Without writes, this only checks the mark. */
   async #flush(ending: Ending | null = null): Promise<void> {
-    const writes = this.#pending;
+    const defers = this.#defers && this.#owed.size < DEFERRED_KEYS_MAX;
+    const { writes, keys } = defers
+      ? defer(this.#pending, this.#owed)
+      : { writes: this.#pending, keys: NO_KEYS };
     this.#pending = [];
-    this.#pendingBytes = 0;
+    this.#pendingBytes = this.#transactionAt = 0;
     this.#hasPendingHalf = false;
+    if (keys.size > 0) await this.#save({ owed: [...keys.union(new Set(this.#saved.owed))], defers });
     await retrying(this.#context, async () => {
       await this.#link.connect();
       const lacking = new Map<string, string>();
       for (const startMs = performance.now(); ; this.#context.signal.throwIfAborted())
         if (await this.#attempt(writes, ending, new Multi(lacking), performance.now() - startMs)) return;
     });
+    for (const name of keys) this.#owed.add(name);
   }
 
   /** Returns false if Redis has executed nothing, and another attempt is due at once. @param spentMs On the earlier ones. */
@@ -288,7 +315,10 @@ export class RedisTarget implements Target {
 
     await this.#findOwed(writes, spentMs);
     for (const write of writes)
-      if (this.#owed.size === 0 || write.origin === 'whole' || !this.#owed.has(nameOf(write.event)))
+      if (
+        !write.isDeferred &&
+        (this.#owed.size === 0 || write.origin === 'whole' || !this.#owed.has(nameOf(write.event)))
+      )
         multi.add(write);
     const mark: Mark = {
       ...before,

@@ -13,6 +13,8 @@ import type { Bound } from './window.ts';
 
 /** Further single commands are only counted. */
 const COMMANDS_MAX = 1000;
+/** A tool may send one flush to each node, or repeat it. */
+const REPEATED_DROP_MS = 2000;
 
 /** What has made a loss. */
 export interface Origin {
@@ -105,6 +107,14 @@ export class Candidates {
     else if (known.keys++ === 0) known.prefix = new Uint8Array(lost.key);
     else known.prefix = known.prefix.subarray(0, commonPrefixLength(known.prefix, lost.key));
     return known.number;
+  }
+
+  /** Whether a later deletion belongs to the same accident as that candidate. */
+  continues(number: number, { kind, name, wallMs }: Origin): boolean {
+    const known = this.#known[number - 1];
+    if (known === undefined) return false;
+    if (this.#byName.get(name) === known || (known.isNamed && this.#only.includes(idOf(name)))) return true;
+    return kind === 'drop' && known.kind === 'drop' && wallMs - known.wallMs <= REPEATED_DROP_MS;
   }
 
   /** One of its keys has turned out not to be lost. */

@@ -18,7 +18,7 @@ import { hasKey } from '../../codec/slots.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { AppliedEntry, CommandReader, CommandRecord } from '../../kv/changes/change_record.ts';
 import { storedBuckets } from '../../kv/expiry/sweep.ts';
-import { keyInStoreKey, prefixRange, userKeyOf } from '../../kv/records/key_space.ts';
+import { keyInStoreKey, prefixRange, storeKey, userKeyOf } from '../../kv/records/key_space.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
 import type { StoredValue } from '../../kv/records/stored_value.ts';
 import { toWallMs } from '../../kv/records/wall_time.ts';
@@ -133,7 +133,7 @@ export class Losses implements ReplayWatcher {
     for (const [group, { machine, store }] of groups) {
       if (window.isClosedIn(group)) continue;
       for (const bucket of storedBuckets(store))
-        yield* this.#onDropped(bucket, new LiveKeys(store, machine.state), origin, 0);
+        yield* this.#onDropped(bucket, new LiveKeys(store, machine.state), origin, { group, index: 0 });
       yield* indexes.addAll(store, machine.state, (index) => candidates.note(origin, index));
     }
   }
@@ -171,7 +171,15 @@ export class Losses implements ReplayWatcher {
     const state = { ...applying.state, nowMs };
     const versions = { before: new LiveKeys(record.before, state), after: new LiveKeys(record.after, state) };
     const own = deletionBy(command, wallMs, () => originOf(place, command));
-    for (const { key: name } of record.keys) {
+    const emptied = command.type === 'flush-keys' ? [command.bucket] : record.dropped;
+    if (!isInside || window.until === null)
+      for (const bucket of emptied)
+        yield* this.#onEmptiedLater(bucket, versions.after, isInside ? originOf(place, command) : null);
+    // Unlike DEL, it writes nothing if the key is missing.
+    const isOfMissing = own !== null && command.type === 'expire' && record.keys.length === 0;
+    for (const { key: name } of isOfMissing
+      ? [{ key: storeKey(command.bucket, command.key) }]
+      : record.keys) {
       const key = userKeyOf(name);
       const authorship = this.#marks.authorshipOf(key);
       if (authorship !== null) this.#onRestored(key, authorship);
@@ -184,13 +192,9 @@ export class Losses implements ReplayWatcher {
         );
       yield lost.isFull ? 'wait' : 2 * recordCost(name.length, 0);
     }
-    const emptied = command.type === 'flush-keys' && !isInside ? [command.bucket] : record.dropped;
-    for (const bucket of emptied) {
-      if (!isInside) yield* this.#onEmptiedLater(bucket, versions.after);
-      else
-        for (const one of bucket === null ? storedBuckets(record.before) : [bucket])
-          yield* this.#onDropped(one, versions.before, originOf(place, command), index);
-    }
+    for (const bucket of isInside ? record.dropped : [])
+      for (const one of bucket === null ? storedBuckets(record.before) : [bucket])
+        yield* this.#onDropped(one, versions.before, originOf(place, command), applying);
     if (mayDefine(record))
       yield* indexes.onChanged(
         record,
@@ -220,7 +224,8 @@ export class Losses implements ReplayWatcher {
     const start = this.#window?.startOf(group)?.keys;
     before.touchedBytes = after.touchedBytes = 0;
     if (!isInside && deletion !== null && loss === null && start?.find(bucket, key)) this.later++;
-    if (isInside && losses !== 'deletions' && (yield* this.#onChanged(written, loss, start, after))) return;
+    const counts = isInside && losses !== 'deletions';
+    if (counts && (yield* this.#onChanged(written, loss, start, after.find(bucket, key) !== null))) return;
     if (!isInside || deletion === null) {
       // A key that one entry deletes and makes again is being replaced.
       if (loss?.fate !== 'lost' || loss.cause !== 'single' || loss.index !== index) return this.#touch(loss);
@@ -234,17 +239,23 @@ export class Losses implements ReplayWatcher {
     if (last === null) {
       // An accident may name a key twice. Any other deletion of a missing key says that it shall stay away.
       const isOfAccident =
-        cause !== 'single' || (loss?.cause === 'single' && (hasEnd || loss.index === index));
+        cause === 'single'
+          ? loss?.cause === 'single' && (hasEnd || loss.index === index)
+          : hasEnd || candidates.continues(loss?.candidate ?? 0, deletion.origin);
       if (!isOfAccident) this.#touch(loss);
     } else if (isShortLived) this.shortLived++;
     else yield* this.#onDeleted(before, written, last, loss, deletion, index);
   }
 
   /** Keeps the key's state from before the window. Returns false if it has none, and its absence does not count. */
-  *#onChanged(written: OfKey, loss: Loss | null, start: LiveKeys | undefined, now: LiveKeys): Work<boolean> {
+  *#onChanged(
+    written: OfKey,
+    loss: Loss | null,
+    start: LiveKeys | undefined,
+    isThere: boolean,
+  ): Work<boolean> {
     const { lost, losses } = this.#options;
     const { bucket, key } = written;
-    const isThere = now.find(bucket, key) !== null;
     if (loss !== null) {
       if (isChange(loss) && loss.isThere !== isThere) lost.put({ ...loss, isThere });
       return isChange(loss);
@@ -286,16 +297,21 @@ export class Losses implements ReplayWatcher {
     } else if (loss !== null) lost.put({ ...loss, fate: 'back' });
   }
 
-  /** Whoever empties a bucket after the window wants its lost keys gone too. @param bucket Null for all. */
-  *#onEmptiedLater(bucket: string | null, { state }: LiveKeys): Work<void> {
-    const { lost } = this.#options;
+  /**
+   * Whoever empties a bucket after the accident wants its lost keys gone too.
+   * @param bucket Null for all.
+   * @param origin Null if it cannot be a part of the accident.
+   */
+  *#onEmptiedLater(bucket: string | null, { state }: LiveKeys, origin: Origin | null): Work<void> {
+    const { lost, candidates } = this.#options;
     for (
       let page = lost.pageAfter(null, bucket);
       page.length > 0;
       page = lost.pageAfter(page[page.length - 1], bucket)
     )
       for (const loss of page) {
-        if (hasKey(state.shard, loss.key)) this.#touch(loss);
+        if (hasKey(state.shard, loss.key) && !(origin && candidates.continues(loss.candidate, origin)))
+          this.#touch(loss);
         yield lost.isFull ? 'wait' : 4;
       }
   }
@@ -304,8 +320,15 @@ export class Losses implements ReplayWatcher {
     if (loss?.fate === 'lost') this.#options.lost.put({ ...loss, fate: 'touched' });
   }
 
-  *#onDropped(bucket: string, before: LiveKeys, origin: Origin, index: Index): Work<void> {
-    const { scope, lost } = this.#options;
+  *#onDropped(
+    bucket: string,
+    before: LiveKeys,
+    origin: Origin,
+    { group, index }: Pick<Applying, 'group' | 'index'>,
+  ): Work<void> {
+    const { scope, lost, losses } = this.#options;
+    const start = this.#window?.startOf(group)?.keys;
+    const countsAsChange = losses !== 'deletions' && origin.kind !== 'gap';
     for (const prefix of scope.hasBucket(bucket) ? scope.prefixes : []) {
       using iterator = before.cells.iterator(prefixRange(bucket, prefix));
       for (
@@ -318,7 +341,8 @@ export class Losses implements ReplayWatcher {
           const last = hasKey(before.state.shard, key) ? before.live(bucket, iterator.peek()) : null;
           const earlier = last && lost.get({ bucket, key });
           // Across a gap, a key that was made again is no more lost than any other that has changed.
-          if (last !== null && (origin.kind !== 'gap' || earlier === null))
+          const counts = last !== null && (origin.kind !== 'gap' || earlier === null);
+          if (counts && !(countsAsChange && (yield* this.#onChanged({ bucket, key }, earlier, start, false))))
             yield* this.#onDeleted(before, { bucket, key }, last, earlier, { cause: 'drop', origin }, index);
         }
         yield lost.isFull ? 'wait' : next === 'key' ? 2 : SKIPPED_MAX;

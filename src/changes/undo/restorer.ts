@@ -84,6 +84,7 @@ interface Conflict {
 }
 
 const SHORT_KEY_BYTES = 1024;
+const NO_VALUE = { parts: 0, inline: new Uint8Array(0) };
 const COPY_TAKEN = 'another value has that name';
 
 export class Restorer {
@@ -121,8 +122,11 @@ export class Restorer {
     const [absent, changed, doubtful, overwritten]: Loss[][] = [[], [], [], []];
     for (const loss of page) {
       if (loss.fate === 'back') this.#report(loss, 'earlier');
-      else if (loss.endsAtMs !== NEVER && loss.endsAtMs <= nowMs) this.#report(loss, 'expired');
-      else if (loss.fate === 'touched' || (loss.isThere && !isCurrent))
+      else if (loss.endsAtMs !== NEVER && loss.endsAtMs <= nowMs) {
+        // The window's value goes too, since the one before it would be gone by now.
+        if (loss.isThere && loss.fate === 'lost' && isCurrent) changed.push({ ...loss, ...NO_VALUE });
+        else this.#report(loss, 'expired');
+      } else if (loss.fate === 'touched' || (loss.isThere && !isCurrent))
         (conflicts === 'overwrite' ? overwritten : doubtful).push({ ...loss, fate: 'touched' });
       else if (loss.isThere) changed.push(loss);
       else if (loss.cause === 'made') this.#report(loss, 'unchanged');
@@ -133,7 +137,8 @@ export class Restorer {
       ...(yield* this.#write(changed, 'replace', 'checked')),
     ];
     for (const { loss, outcome } of written)
-      if (outcome === 'kept') doubtful.push({ ...loss, fate: 'touched' });
+      if (loss.inline === NO_VALUE.inline) this.#reportWritten(loss, outcome, 'expired');
+      else if (outcome === 'kept') doubtful.push({ ...loss, fate: 'touched' });
       else this.#reportWritten(loss, outcome, loss.cause === 'made' ? 'removed' : 'restored');
     const found: Conflict[] = [];
     for (const [at, live] of (yield* compareLiveKeys(link, page[0].bucket, doubtful)).entries()) {

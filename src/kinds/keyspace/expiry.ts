@@ -1,5 +1,6 @@
 /** Commands that set, read and remove the expiry of a key of any kind. */
 
+import { isPast } from '../../kv/changes/event_names.ts';
 import {
   expiryTimeField,
   isFixed,
@@ -7,8 +8,11 @@ import {
   resolveExpiry,
 } from '../../kv/operations/conditions.ts';
 import { isFixedStamp } from '../../kv/records/deadline_stamp.ts';
+import { noteDeletion } from '../../kv/records/deletion_notes.ts';
+import { storeKey } from '../../kv/records/key_space.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
+import { toWallMs } from '../../kv/records/wall_time.ts';
 import { ONE, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -139,7 +143,12 @@ function parseExpire(args: readonly Uint8Array[], context: CommandContext, verb:
 
 function expire(keys: LiveKeys, write: RequestOf<'expire'>): Result {
   const found = keys.find(write.bucket, write.key);
-  if (found === null) return ZERO;
+  if (found === null) {
+    const { cells, state, revision } = keys;
+    if (state.catalogue.undos?.length && isPast(write.expiry, toWallMs(state, state.nowMs)))
+      noteDeletion(cells, state, storeKey(write.bucket, write.key), revision);
+    return ZERO;
+  }
   const expiresAtMs = resolveExpiry(write.expiry, keys.state, found);
   // A key without an expiry counts as expiring at infinity.
   const before = found.expiresAtMs === NEVER ? Number.POSITIVE_INFINITY : found.expiresAtMs;

@@ -36,7 +36,7 @@ function moves(from: string, to: string): Rule<unknown> {
   return (_write, { at }) => [['g', at === 0 ? from : to]];
 }
 
-function isPast(expiry: Expiry, wallMs: number): boolean {
+export function isPast(expiry: Expiry, wallMs: number): boolean {
   return (expiry.type === 'after' && expiry.ms <= 0) || (expiry.type === 'at' && expiry.ms <= wallMs);
 }
 

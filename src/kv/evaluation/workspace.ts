@@ -451,7 +451,7 @@ export class Workspace {
     const keys = listed.items.flatMap((item) =>
       item.type === 'value' && item.value !== null ? [item.value] : [],
     );
-    const started = this.call({ type: keys.length > 0 ? 'flush-keys' : 'delete', bucket, keys });
+    const started = this.call({ type: 'flush-keys', bucket, keys });
     if (isWork(started)) yield* started;
     return { type: 'ok' };
   }
