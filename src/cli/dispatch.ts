@@ -57,6 +57,11 @@ async function commandsFor(first: string): Promise<readonly Subcommand[]> {
   return tools.some(({ name }) => name === first) ? tools : [...(await nodes()), ...tools];
 }
 
+/** A reader that ends, as `head` does, must not stop a tool halfway. Some tools have a listener of their own. */
+function onOutputError(error: NodeJS.ErrnoException): void {
+  if (error.code !== 'EPIPE' && process.stdout.listenerCount('error') === 1) throw error;
+}
+
 async function main(argv: readonly string[]): Promise<void> {
   if (argv[0] === 'sim') return await runSimulator();
   const isDry = argv[0] === 'config' && !['-h', '--help'].includes(argv[1]);
@@ -75,6 +80,7 @@ async function main(argv: readonly string[]): Promise<void> {
     setDefectReporter(
       defectLog(new NodeLogger({ level: 'error' }), { monotonicMs: () => performance.now() }),
     );
+    process.stdout.on('error', onOutputError);
     return await command.run(parsed.values, parsed.positionals);
   }
   const { configure, describeConfiguration } = await import('./config.ts');

@@ -1,4 +1,5 @@
 /** `envelopedb backup` and `restore` as processes. */
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +8,7 @@ import { runRestore } from '../../src/cli/backup.ts';
 import { restore } from '../../src/cli/live_backup.ts';
 import { runRepair } from '../../src/cli/repair.ts';
 import { open } from '../../src/index.ts';
-import { runCli } from './run_cli.ts';
+import { runCli, startCli } from './run_cli.ts';
 
 /** Each test starts several processes, which takes seconds on a busy machine. */
 vi.setConfig({ testTimeout: 120_000 });
@@ -26,6 +27,17 @@ beforeAll(async () => {
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 describe('envelopedb backup and restore', () => {
+  it('end well if nobody reads their output', async () => {
+    for (const words of [
+      ['backup', `${root}/db`, `${root}/unread`],
+      ['restore', `${root}/unread`, `${root}/unread-db`],
+    ]) {
+      const child = startCli(words);
+      child.stdout.destroy();
+      expect(await once(child, 'exit')).toEqual([0, null]);
+    }
+  });
+
   it('copy a store and leave no other files', async () => {
     const made = await runCli(['backup', `${root}/db/`, `${root}/copy`]);
     expect([made.code, made.stderr]).toEqual([0, '']);
