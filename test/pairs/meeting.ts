@@ -94,7 +94,9 @@ class Meeting {
     this.#data = isOnKeys(example) ? 'large' : 'small';
     const before = setup.flatMap((words) => parse(words) ?? []);
     // Not every way has a connection, so one is prepared only for a command that needs it.
-    if (before.every(isOnKeys) || this.try(example) === null) this.#setup = before;
+    // An earlier example may have left an undo running, in only some clusters.
+    const beginsUndo = before.some(({ row }) => row.verb === 'UNDO BEGIN');
+    if (before.every(isOnKeys) || beginsUndo || this.try(example) === null) this.#setup = before;
   }
 
   /** Sends it plainly. Null if it is refused. */

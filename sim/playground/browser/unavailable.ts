@@ -1,6 +1,6 @@
 /**
- * Stands in for what the page imports but never calls: Lua's sandbox and its files, and the simulator's profiles,
- * trials and model of the commands, which would double its size.
+ * Stands in for what the page imports but never calls: Lua's sandbox and its files, the drivers' frontend, and the simulator's
+ * profiles, trials and model of the commands, which would double its size.
  */
 
 export function unavailable(): never {
@@ -13,6 +13,8 @@ export {
   unavailable as cachedSource,
   unavailable as readBinary,
   unavailable as Sandbox,
+  unavailable as DriverSession,
+  unavailable as refusalBytes,
   unavailable as createRequire,
   unavailable as describeRequest,
   unavailable as dirname,
