@@ -25,7 +25,7 @@ export function loneFrontends(later: (task: () => void) => void, router: object,
   };
   const clock = { monotonicMs: () => 0, wallMs: () => 0, later };
   const bus = { on() {}, answer() {} };
-  const options = { clock };
+  const options = { clock, disk: { exists: () => false } };
   const writes = new WriteAdmission(clock as unknown as Clock);
   // A stopped one lets every write start at once.
   writes.stop();
@@ -36,6 +36,7 @@ export function loneFrontends(later: (task: () => void) => void, router: object,
     standby: null,
     retirement: null,
     standbys: [],
+    onStandbys() {},
     peers: { bus },
     map: { isSplit: false, all: [] },
   } as unknown as Shards;
