@@ -21,15 +21,15 @@ const DEL: KeyEvent = ['g', 'del'];
 
 /** A write that changes a value. If nothing is left of it, `del` follows. */
 function edits<Write>(eventClass: EventClass, name: Naming<Write>): Rule<Write> {
-  return (write, key) => [
-    [eventClass, typeof name === 'string' ? name : name(write, key)],
-    ...(key.isGone ? [DEL] : []),
-  ];
+  if (typeof name !== 'string') return (write, key) => edits<Write>(eventClass, name(write, key))(write, key);
+  const events: readonly KeyEvent[] = [[eventClass, name]];
+  return (_write, { isGone }) => (isGone ? [...events, DEL] : events);
 }
 
 /** A write that gives the key a value, or deletes it instead. */
 function replaces<Write>(eventClass: EventClass, name: Naming<Write>): Rule<Write> {
-  return (write, key) => (key.isGone ? [DEL] : edits(eventClass, name)(write, key));
+  const rule = edits(eventClass, name);
+  return (write, key) => (key.isGone ? [DEL] : rule(write, key));
 }
 
 function moves(from: string, to: string): Rule<unknown> {

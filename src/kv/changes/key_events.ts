@@ -4,7 +4,7 @@
  * An encoded event is a byte with its channels, a byte with the length of its name, the name, and the store key.
  */
 
-import { fromUtf8 } from '../../codec/bytes.ts';
+import { copyRange, equalBytes, fromUtf8 } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
 import { KeyMap } from '../records/key_map.ts';
 import { lentStoreKey, storeKey } from '../records/key_space.ts';
@@ -40,18 +40,28 @@ export function eventRecorderOf(keys: LiveKeys): Recorder | null {
   return recorder?.readers.onEvent ? recorder : null;
 }
 
+let last = { flags: '', channels: new Uint8Array(128) };
+
+/** The channels of each class of events, by the code of its letter. */
+function channelsOf(flags: string): Uint8Array {
+  if (flags !== last.flags) {
+    last = { flags, channels: new Uint8Array(128) };
+    const both =
+      (flags.includes('K') ? Channels.Keyspace : 0) | (flags.includes('E') ? Channels.Keyevent : 0);
+    for (const flag of flags) last.channels[flag.charCodeAt(0)] = both;
+  }
+  return last.channels;
+}
+
 /** Sends the event if the flags ask for it. @param key A store key. */
 export function notify(keys: LiveKeys, [eventClass, name]: KeyEvent, key: Uint8Array, mark = 0): void {
-  const flags = keys.state.catalogue.notified;
-  if (flags === undefined || !flags.includes(eventClass)) return;
-  const channels =
-    (flags.includes('K') ? Channels.Keyspace : 0) | (flags.includes('E') ? Channels.Keyevent : 0);
+  const channels = channelsOf(keys.state.catalogue.notified ?? '')[eventClass.charCodeAt(0)];
   if (channels === 0) return;
   const event = slabBytes(2 + name.length + key.length);
   event[0] = channels | mark;
   event[1] = name.length;
   for (let at = 0; at < name.length; at++) event[2 + at] = name.charCodeAt(at);
-  event.set(key, 2 + name.length);
+  copyRange(event, 2 + name.length, key, 0, key.length);
   recorderOf(keys)?.readers.onEvent?.(event);
 }
 
@@ -148,7 +158,7 @@ class WriteEvents {
   sendOfKey(turn: number, { type }: Result): void {
     const [keys, manner] = [this.#keys, this.#manner];
     const at = manner === 'target-first' ? this.named.length - 1 - turn : turn;
-    const changed = this.#record.keys.get(this.#lentKey(at));
+    const changed = this.#changedOf(this.#lentKey(at));
     if (changed === undefined || (this.#announced?.has(changed) && manner !== 'target-first')) {
       const hasSucceeded = type !== 'error' && type !== 'script-error';
       const counts = changed
@@ -179,6 +189,12 @@ class WriteEvents {
   end(): void {
     if (this.#afterNew !== null)
       for (const [event, key, mark] of this.#afterNew) notify(this.#keys, event, key, mark);
+  }
+
+  /** Most writes change one key, which is found without a hash. */
+  #changedOf(key: Uint8Array): ChangedKey | undefined {
+    const { keys } = this.#record;
+    return keys.items.length === 1 && equalBytes(keys.items[0].key, key) ? keys.items[0] : keys.get(key);
   }
 
   #lentKey(at: number): Uint8Array {

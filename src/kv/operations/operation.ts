@@ -390,8 +390,13 @@ export function runPoint(keys: LiveKeys, point: Point): ResultOrWork {
 }
 
 function runNotifying(recorder: Recorder, keys: LiveKeys, point: Point): ResultOrWork {
-  const { run } = formOf(point);
-  return isPointWrite(point) ? runWithEvents(recorder, keys, point, keysOf(point), run) : run(keys, point);
+  if (!isPointWrite(point)) return formOf(point).run(keys, point);
+  return runWithEvents(recorder, keys, point, keysOf(point), runIfShort);
+}
+
+function runIfShort(keys: LiveKeys, point: Point): ResultOrWork {
+  const begun = formOf(point).run(keys, point);
+  return isWork(begun) ? runWhileShort(keys, begun) : begun;
 }
 
 /** Most commands end here, so that their callers need no generators. */
