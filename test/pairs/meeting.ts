@@ -73,6 +73,8 @@ export function meet(row: FoundCommand): string[] {
     for (const turn of IS_LONG ? [0, 1] : [at]) meeting.compare(input, turn);
   if (IS_LONG && search.accepted.length > 0) search.tryLimits();
   if (row.access === 'admin' && mayWrite(example.command)) clusters.discard('small');
+  // It writes only where an earlier input has not, so the clusters no longer have the same past.
+  if (row.verb === 'UNDO SET') clusters.discard('large');
   clusters.discardWorn();
   return [...meeting.findings.values()];
 }
