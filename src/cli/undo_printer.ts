@@ -10,7 +10,7 @@ import { localTime } from './moment_time.ts';
 
 const EXAMPLES_MAX = 5;
 const CONFLICTS_SHOWN = 50;
-/** Of the single commands. Every drop and burst is shown. */
+/** The list of candidates shows at most this many single commands, and every drop and burst. */
 const COMMANDS_SHOWN = 20;
 const NAME_BYTES_SHOWN = 200;
 const BUFFERED_LINES_MAX = 1000;

@@ -57,7 +57,7 @@ export function runUndo(
   return { ...report, counts, conflicts };
 }
 
-/** Of an undo that does not know what is meant. */
+/** Runs an undo whose accident is ambiguous, and returns the candidates that it lists. */
 export function candidatesOf(...[rig, history, options]: Parameters<typeof runUndo>) {
   try {
     runUndo(rig, history, { isDryRun: true, ...options });

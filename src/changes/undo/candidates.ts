@@ -16,7 +16,7 @@ const COMMANDS_MAX = 1000;
 /** A tool may send one flush to each node, or repeat it. */
 const REPEATED_DROP_MS = 2000;
 
-/** What has made a loss. */
+/** The command, burst or gap that has deleted a key. */
 export interface Origin {
   /** `gap`: the log is missing. */
   readonly kind: 'drop' | 'burst' | 'index' | 'command' | 'gap';

@@ -60,7 +60,7 @@ interface Applying extends AppliedEntry {
   commands: number;
 }
 
-/** Of a key that a command deletes on purpose. */
+/** Says how a command has deleted a key on purpose, and which candidate it belongs to. */
 interface Deletion {
   readonly cause: Cause;
   readonly origin: Origin;
@@ -298,7 +298,7 @@ export class Losses implements ReplayWatcher {
   }
 
   /**
-   * Whoever empties a bucket after the accident wants its lost keys gone too.
+   * A flush after the accident would have deleted the bucket's lost keys, so they become conflicts.
    * @param bucket Null for all.
    * @param origin Null if it cannot be a part of the accident.
    */

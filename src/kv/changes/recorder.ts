@@ -21,7 +21,7 @@ export interface Journaled {
   readonly appliedIndex: Index;
 }
 
-/** Who wants what of the changes. */
+/** The recorder passes written keys and keyspace events to these callbacks. */
 export interface Readers {
   /** Null for a draft. */
   readonly machine: Journaled | null;
