@@ -40,7 +40,8 @@ describe('a rolling restart', () => {
     const running = stoppedAfterTest(await ProcessCluster.start());
     await running.leader();
     await running.allAnswer();
-    const lost: string[] = [];
+    /** A command may cross the node's last packet, or wait in the backlog of a listener that closes. */
+    const unanswered: string[] = [];
     let told = 0;
     /** Connects `comesMs` after the signal, and sends a command a moment later. */
     const ask = async (port: number, comesMs: number, asksMs: number): Promise<void> => {
@@ -53,12 +54,13 @@ describe('a rolling restart', () => {
         return;
       }
       await new Promise((resolve) => setTimeout(resolve, asksMs));
+      const key = `${port} ${comesMs}`;
       try {
-        await client.set('k', '1');
+        await client.set(key, '1');
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         if (error.message.includes('the node is stopping')) told++;
-        else if (error.code !== 'CLOSED') lost.push(`${comesMs} + ${asksMs} ms: ${error.message}`);
+        else unanswered.push(key);
       }
       client.close();
     };
@@ -71,7 +73,10 @@ describe('a rolling restart', () => {
       await running.allAnswer();
       await running.leader();
     }
-    expect(lost).toEqual([]);
+    // The nodes have answered every command that they have read.
+    const client = await running.connect(running.ports[0]);
+    expect(await client.command('EXISTS', 'none', ...unanswered)).toEqual({ type: 'integer', value: 0 });
+    client.close();
     expect(told).toBeGreaterThan(3);
   });
 
