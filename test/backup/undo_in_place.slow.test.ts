@@ -488,6 +488,10 @@ describe.each([
   ['MULTI', 'FLUSHDB', 'EXEC'],
   ['EVAL return(redis.call("FLUSHDB")) 0'],
   ['EXPIRE a -1', 'PEXPIREAT b 1'],
+  [
+    'EVAL table.foreach({string.byte(string.rep("x",2000),1,-1)},function(i)redis.call("DEL","{a}"..i)end);redis.call("DEL","a") 1 a',
+    'DEL b',
+  ],
 ])('a later %s that finds no key', (...later) => {
   it.each([
     ['DEL a b', 'with'],

@@ -91,6 +91,8 @@ export type Attempt = ForkWrites;
 const SCANNED_WITHOUT_PAUSE_MAX = 200_000;
 /** Far below the limits of a transaction, which counts its commands together where an evaluation counts each alone. */
 const ADOPTED_BYTES_MAX = size('script-adopted-bytes', 256 * 1024, 300);
+/** A deletion that finds no key is logged, since `undo` must not bring that key back. Beyond this, it is left out. */
+const MISSING_KEY_BYTES_MAX = size('script-missing-key-bytes', 1024 * 1024, 20);
 /** Smaller costs are reported together with the next one: each yield passes through all generators above. */
 const UNREPORTED_STEPS_MAX = 512;
 /** A scan is charged for this many records at a time. It yields more often, since each record may hold a large value. */
@@ -160,6 +162,8 @@ export class Workspace {
   #changedBytes = 0;
   /** A failed write is left out of the entry. If it had changed the draft, adopting that draft would be wrong. */
   #hasFailedWrite = false;
+  /** About the size of the missing keys that it has deleted. */
+  #missingKeyBytes = 0;
   /** The last write has outgrown a transaction. */
   #mustPack = false;
   #records = 0;
@@ -259,7 +263,9 @@ export class Workspace {
     if (shard !== null) this.#checkShard(step, shard);
     else if (!this.crossesSlots) this.#noteSlots(footprintOf(step));
     if (isPoint(step))
-      return this.#effects.isLarge && step.type === 'delete' ? this.#deleteExisting(step) : this.#run(step);
+      return step.type === 'delete' && this.#missingKeyBytes > MISSING_KEY_BYTES_MAX.value
+        ? this.#deleteExisting(step)
+        : this.#run(step);
     if (usesIndexes(step)) return this.#useIndexes(step);
     return isLongRead(step) ? this.#scan(step) : this.#empty(step.bucket);
   }
@@ -306,6 +312,8 @@ export class Workspace {
       this.#hasFailedWrite = true;
       return;
     }
+    if (point.type === 'delete' && result.type === 'count')
+      this.#missingKeyBytes += (1 - result.count / point.keys.length) * bytes;
     this.#checkDraftSize();
     this.#effects.addWrite(point as PointWrite, {
       bytes,
@@ -370,7 +378,7 @@ export class Workspace {
     return result;
   }
 
-  /** Clean-up scripts delete many keys just in case, and each would cost a tombstone. */
+  /** A job queue's clean-up deletes a million keys just in case. They would not fit into one entry. */
   *#deleteExisting(write: RequestOf<'delete'>): Work<Result> {
     const keys: Uint8Array[] = [];
     for (const key of write.keys) {

@@ -50,10 +50,6 @@ export class ScriptEffects {
   #touchedBytes = 0;
   #answerBytes = 0;
 
-  get isLarge(): boolean {
-    return this.#count >= LARGE_WRITES.value;
-  }
-
   /** The size of the entry as a transaction, and of its results. */
   get bytes(): number {
     return this.#writeBytes + this.#answerBytes;
