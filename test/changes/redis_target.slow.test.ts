@@ -148,6 +148,26 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     expect(await amounts()).toEqual([0, 20, -20]);
   });
 
+  it('says so while the keys of a backlog are too large to come together', async () => {
+    setTinySizes(['redis-multi-bytes']);
+    onTestFinished(() => setTinySizes([]));
+    const { redis, open, warnings } = await start();
+    const rig = new ShardRig(1);
+    rig.operate('SHARD SPLIT INTO 2');
+    const [changes, client] = [new ChangesRig(rig).start(), rig.client()];
+    const value = 'x'.repeat(500);
+    for (const at of range(10))
+      client.ask(`MSET {${keyIn(0, 2)}}${at} ${value} {${keyIn(1, 2)}}${at} ${value}`);
+    rig.run(1000);
+    changes.take();
+    await pass(changes, await open());
+    expect(warnings).toEqual([
+      expect.stringContaining('may show parts of transactions'),
+      'Redis shows only whole transactions again',
+    ]);
+    expect(await redis.text('DBSIZE')).toBe('21');
+  });
+
   it('expires keys by itself, and gets a collection anew that the cluster has prolonged meanwhile', async () => {
     const { redis, open } = await start();
     const { rig, write } = following();

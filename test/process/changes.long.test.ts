@@ -1,5 +1,6 @@
 /** The change stream with real processes: Kafka, and all targets through kills. */
 import { readFileSync } from 'node:fs';
+import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { Producer } from '../../src/changes/kafka/kafka_library.ts';
@@ -167,6 +168,15 @@ describe.runIf(HAS_JAVA && IS_BUILT)('a change stream to Kafka', () => {
     await broker.configure('large', 'max.message.bytes', bytes);
     expect(await runChanges(...wordsFor('large'))).toMatchObject({ code: 0 });
     expect(new Set((await broker.read('large')).map(({ key }) => key)).size).toBe(51);
+  });
+
+  it('warns once, and goes on, if the broker lacks DescribeConfigs', async () => {
+    await ask(['SET', 'lacking one', '1']);
+    await using relay = await broker.relayWithoutDescribeConfigs();
+    const { port } = relay.address() as AddressInfo;
+    const { code, errors } = await runChanges(...wordsFor('lacking', `kafka://127.0.0.1:${port}`));
+    expect([code, errors.match(/allow DescribeConfigs/g)?.length], errors).toEqual([0, 1]);
+    expect(await broker.read('lacking')).toHaveLength(1);
   });
 
   it('writes whole values to a compacted topic, but no change of members', async () => {

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { numberOf, textOf } from '../../src/display/replies.ts';
+import { runCli } from '../cli/run_cli.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { Follower } from './follower.ts';
 
@@ -82,5 +83,13 @@ it('undoes a FLUSHALL and a deleted prefix under writers, and leaves no plaintex
     SECRET,
   ]);
   expect(numberOf(await client.command('DBSIZE'))).toBe(1 + USERS.length + written);
+
+  const before = new Date().toISOString();
+  for (const user of USERS.slice(0, 2)) await ask('DEL', user);
+  const ambiguous = await runCli([...undo, '--at', before]);
+  expect([ambiguous.code, `${ambiguous.stdout}${ambiguous.stderr}`.match(/add --only/g)?.length]).toEqual([
+    2, 2,
+  ]);
+  expect(numberOf(await client.command('EXISTS', ...USERS.slice(0, 2)))).toBe(0);
   await Promise.all([client.close(), writer.close()]);
 }, 120_000);

@@ -85,6 +85,7 @@ export class RedisTarget implements Target {
   #transactionAt = 0;
   #hasPendingHalf = false;
   #defers: boolean;
+  #showsParts = false;
   /** Both have the names of keys. */
   readonly #owed: Set<string>;
   #early = { history: '', keys: new Set<string>() };
@@ -169,7 +170,8 @@ export class RedisTarget implements Target {
     this.#librariesVersion = version;
     if (!isWhole) return;
     if (this.#owed.size > 0) await this.#writeOwed(view);
-    this.#defers = false;
+    if (this.#showsParts) this.#context.warn('Redis shows only whole transactions again');
+    this.#defers = this.#showsParts = false;
   }
 
   async confirm(): Promise<void> {
@@ -245,12 +247,22 @@ export class RedisTarget implements Target {
     const send = async (events: readonly KeyEvent[]): Promise<void> => {
       for (const event of events) this.#add(event, 'whole');
       const bytesMax = this.#defers ? MULTI_BYTES_MAX.value : MULTI_BYTES;
-      await (this.#pendingBytes >= bytesMax ? this.#flush() : nextTurn());
+      const isFull = this.#pendingBytes >= bytesMax;
+      if (isFull && this.#defers) this.#warnOfParts();
+      await (isFull ? this.#flush() : nextTurn());
     };
     await this.#save({ owed: [...this.#owed.union(this.#early.keys)] });
     for (const events of view.wholeKeys(keys)) await send(events);
     await this.#flush();
     this.#owed.clear();
+  }
+
+  #warnOfParts(): void {
+    if (!this.#showsParts)
+      this.#context.warn(
+        'the backlog is too large for one MULTI: Redis may show parts of transactions until it has caught up',
+      );
+    this.#showsParts = true;
   }
 
   #add(event: KeyEvent, origin: Write['origin']): void {
@@ -272,6 +284,7 @@ export class RedisTarget implements Target {
   /** Without writes, this only checks the mark. */
   async #flush(ending: Ending | null = null): Promise<void> {
     const defers = this.#defers && this.#owed.size < DEFERRED_KEYS_MAX;
+    if (this.#defers && !defers) this.#warnOfParts();
     const { writes, keys } = defers
       ? defer(this.#pending, this.#owed)
       : { writes: this.#pending, keys: NO_KEYS };

@@ -2,6 +2,7 @@
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { createPrivateKey, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { connect, createServer, type Server } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Admin, ConfigResourceTypes, Consumer } from '@platformatic/kafka';
@@ -109,6 +110,24 @@ export class Broker {
       const resource = { resourceType: ConfigResourceTypes.TOPIC, resourceName: topic };
       await admin.alterConfigs({ resources: [{ ...resource, configs: [{ name, value }] }] });
     });
+  }
+
+  /** A port for a client's first connection. Its list of the broker's calls lacks DescribeConfigs, whose key is 32. */
+  async relayWithoutDescribeConfigs(): Promise<Server> {
+    const { hostname, port } = new URL(`kafka://${this.address}`);
+    const relay = createServer((client) => {
+      const broker = connect(Number(port), hostname);
+      client.on('error', () => broker.destroy()).pipe(broker);
+      broker.on('error', () => client.destroy()).on('end', () => client.end());
+      broker.on('data', (bytes: Buffer) => {
+        // A key, its lowest version, and the first byte of its highest.
+        const at = bytes.indexOf(Uint8Array.of(0, 32, 0, 1, 0));
+        if (at >= 0) bytes[at] = 1;
+        client.write(bytes);
+      });
+    });
+    await once(relay.listen(0, '127.0.0.1'), 'listening');
+    return relay;
   }
 
   /** All messages of the topic, in each partition's order. */
