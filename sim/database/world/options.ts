@@ -58,6 +58,10 @@ export interface AuditOptions {
   readonly hasFollowers?: boolean;
   /** Their standby is in a second region, has a user of its own, and meets this event. */
   readonly secondRegion?: 'planned-switch' | 'disaster' | 'lockout';
+  /** A change stream writes to a target of this sort. Worlds with a second region ignore it. */
+  readonly streamTarget?: 'redis' | 'kafka' | 'file';
+  /** An operator exports the databases again and again. */
+  readonly hasExports?: boolean;
   readonly hasRepairs?: boolean;
   /** See `GeneratorOptions`. */
   readonly subjects?: readonly string[];
