@@ -41,7 +41,7 @@ export const benchRig = new Command('rig')
       return [];
     });
     const hunter = new Hunter(mutants);
-    const limits = { seeds: Number.POSITIVE_INFINITY, seconds, stormMs: STORM_MS, trials: 'all' } as const;
+    const limits = { seeds: Number.POSITIVE_INFINITY, seconds, stormMs: STORM_MS, parts: 'all' } as const;
     const rows = [
       await huntAll('this checkout', mutants, (mutant) =>
         hunter.hunt(mutant, { ...limits, shrinkSeconds: null }),
@@ -102,7 +102,7 @@ async function huntWithNewWorker(root: string, mutant: Mutant, seconds: number):
     const runNext = (): void => {
       hunt.seeds++;
       const seed = String(hunt.seeds);
-      const order: WorkerOrder = { seed, stormMs: STORM_MS, trials: 'all' };
+      const order: WorkerOrder = { seed, stormMs: STORM_MS };
       // The workers of earlier checkouts could also shrink.
       worker.postMessage({ ...order, shrinkSeconds: null });
     };

@@ -47,7 +47,7 @@ const USES = {
 
 /** Only commands that need a clone load these. */
 const CLONE_ONLY =
-  /^esbuild$|[/\\]sim[/\\](playground[/\\]build|cli[/\\](model|explore|recoveries|mutants))\.ts$/;
+  /^esbuild$|[/\\]sim[/\\](playground[/\\]build|cli[/\\](model|explore|recoveries|mutants|weigh))\.ts$/;
 /** The Kafka client imports these packages only for a schema registry, which we do not use. */
 const UNUSED = /^(ajv|avsc)\b/;
 

@@ -3,14 +3,12 @@
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
+import { addTo } from '../../src/base/add_to.ts';
+import { named } from '../database/seeds/play_seed.ts';
 import { FeaturePairs } from '../database/world/features.ts';
-import {
-  type Failure,
-  isTrialOrProfileFailure,
-  type RunOptions,
-  type RunResult,
-} from '../database/world/result.ts';
+import type { Failure, RunResult } from '../database/world/result.ts';
 import { Trace } from '../env/trace.ts';
+import { median } from '../percentile.ts';
 import { IS_BUILT, ROOT, SIM } from '../root.ts';
 import { quoted } from './arguments.ts';
 import { type Block, Branches, countingWorker } from './branches.ts';
@@ -18,6 +16,7 @@ import { compiled, THREAD_OPTIONS } from './compile.ts';
 import { FailureStore } from './failure_store.ts';
 import { formatFigure } from './format_figure.ts';
 import { declaredMarks } from './marks.ts';
+import { processorMs } from './processor_time.ts';
 import { ProgressLine } from './progress_line.ts';
 import type { SeedOrder, WorkerAnswer, WorkerOrder } from './worker.ts';
 
@@ -31,8 +30,8 @@ export interface CampaignOptions {
   readonly seconds: number | null;
   /** Null for the lab's own length. */
   readonly stormMs: number | null;
-  /** Whether seeds also run their profiles and the trials. With `none` they run only the general world. */
-  readonly trials: NonNullable<RunOptions['trials']>;
+  /** If given, the seeds run these worlds in turn. */
+  readonly worlds?: readonly string[];
   /** Worker threads. Null means one per core. */
   readonly jobs: number | null;
   readonly untilFailure: boolean;
@@ -48,6 +47,11 @@ export interface CampaignOptions {
 
 /** How many of the missing marks the progress names. */
 const MARKS_SHOWN = 5;
+
+interface Order extends SeedOrder {
+  /** The feature or world that its time counts for. */
+  readonly subject?: string;
+}
 
 interface FailedSeed extends Failure {
   readonly seed: string;
@@ -83,6 +87,9 @@ export interface CampaignSummary {
   /** The coverage marks that every campaign should reach, and that this one did not. */
   readonly marksNeverReached: readonly string[];
   readonly rareMarksNotReached: readonly string[];
+  /** The processor time of each feature's seeds. */
+  readonly times?: Readonly<Record<string, { readonly seeds: number; readonly seconds: number }>>;
+  readonly medianSeconds?: number;
   /** For each feature, the others that never shared a world with it. */
   readonly featuresNeverMet?: Readonly<Record<string, readonly string[]>>;
   /** With `coverage`: for each file, the lines at which a branch begins that never ran. */
@@ -121,7 +128,6 @@ export class Campaign {
   readonly #early = new Set<string>();
   #next: number;
   #isStopped = false;
-  // Only sums are kept, since a campaign may have any length.
   #seeds = 0;
   readonly #hashes = new Map<string, string>();
   #successes = 0;
@@ -129,6 +135,7 @@ export class Campaign {
   readonly #commands = new Map<FailedSeed, string>();
   readonly #undecided: string[] = [];
   readonly #marks = new Map<string, number>();
+  readonly #times = new Map<string, number[]>();
   readonly #pairs = new FeaturePairs();
   #branches: Branches | null = null;
   readonly #total: Record<(typeof SUMMED)[number], number> = {
@@ -160,7 +167,7 @@ export class Campaign {
     const threads = Math.max(1, Math.min(jobs ?? availableParallelism(), seeds ?? Number.MAX_SAFE_INTEGER));
     const worker = await workerFile();
     if (this.#options.coverage) this.#branches = new Branches(worker);
-    await Promise.all(Array.from({ length: threads }, () => this.#work(worker)));
+    await Promise.all(Array.from({ length: threads }, () => this.#work(worker, threads)));
     this.#progress.end();
     return this.#summarize(threads);
   }
@@ -171,18 +178,19 @@ export class Campaign {
   }
 
   /** @param file The thread's program. */
-  #work(file: string): Promise<void> {
+  #work(file: string, threads: number): Promise<void> {
     const worker = this.#branches === null ? new Worker(file, THREAD_OPTIONS) : countingWorker(file);
     return new Promise((resolve, reject) => {
-      let order: SeedOrder | null = null;
+      let order: Order | null = null;
+      let startedAtMs = 0;
       const end = (): void => void worker.terminate().then(() => resolve(), reject);
       const handOut = (): void => {
         order = this.#takeOrder();
         if (order === null && this.#branches !== null) worker.postMessage('blocks');
         else if (order === null) end();
         else {
-          const { trials, lab } = this.#options;
-          worker.postMessage({ ...order, trials, lab } satisfies WorkerOrder);
+          startedAtMs = processorMs();
+          worker.postMessage({ ...order, lab: this.#options.lab } satisfies WorkerOrder);
         }
       };
       worker.on('message', (answer: WorkerAnswer | Block[]) => {
@@ -191,7 +199,9 @@ export class Campaign {
           end();
           return;
         }
-        if (order !== null) this.#take(order, answer.result);
+        // The compiler and the collector have threads of their own, which only the time of the whole process includes.
+        const ms = (processorMs() - startedAtMs) / threads;
+        if (order !== null) this.#take(order, answer.result, ms);
         handOut();
       });
       // The worker died, for example out of memory. Only its seed is known.
@@ -211,7 +221,7 @@ export class Campaign {
     });
   }
 
-  #takeOrder(): SeedOrder | null {
+  #takeOrder(): Order | null {
     const { first, seeds, seconds, stormMs, untilFailure, enough } = this.#options;
     if (this.#isStopped || (untilFailure && this.#failed.length > 0)) return null;
     if (enough && this.#seeds >= enough.seeds && enough.marks.every((mark) => this.#marks.has(mark)))
@@ -219,12 +229,22 @@ export class Campaign {
     if (seconds !== null && performance.now() - this.#startedAt > seconds * 1000) return null;
     const before = this.#first.shift();
     if (before !== undefined) return before;
-    while (this.#early.has(String(this.#next))) this.#next++;
+    while (this.#early.has(this.#seedOf(this.#next).seed)) this.#next++;
     if (seeds !== null && this.#next >= first + seeds) return null;
-    return { seed: String(this.#next++), stormMs };
+    return { ...this.#seedOf(this.#next++), stormMs };
   }
 
-  #take(order: SeedOrder, result: RunResult): void {
+  #seedOf(number: number): Omit<Order, 'stormMs'> {
+    const { lab, worlds } = this.#options;
+    if (lab !== undefined) return { seed: `${number}` };
+    const { seed, name, feature } = named(
+      worlds ? `${number}/${worlds[number % worlds.length]}` : `${number}`,
+    );
+    return { seed, subject: feature ?? name };
+  }
+
+  #take({ subject, ...order }: Order, result: RunResult, ms: number): void {
+    if (subject !== undefined) addTo(this.#times, subject, ms);
     this.#seeds++;
     // A seed whose fault phase has another length is a different run, so its hash is left out.
     if (order.stormMs === this.#options.stormMs) this.#hashes.set(result.seed, result.hash);
@@ -245,7 +265,8 @@ export class Campaign {
       ...(stormMs === null ? [] : ['--storm-ms', stormMs]),
       ...(lab === undefined ? [] : ['--lab', quoted(lab)]),
     ].join(' ');
-    const shrink = isTrialOrProfileFailure(failure) ? '' : `shrink: ${SIM} shrink ${run}\n`;
+    const isTrial = lab === undefined && named(seed).world.kind === 'trial';
+    const shrink = isTrial ? '' : `shrink: ${SIM} shrink ${run}\n`;
     const commands = `replay: ${SIM} --seed ${run}\n${shrink}`;
     const failed = { seed, ...failure };
     this.#failed.push(failed);
@@ -299,6 +320,17 @@ export class Campaign {
       marks: Object.fromEntries([...this.#marks].sort(([a], [b]) => (a < b ? -1 : 1))),
       marksNeverReached,
       rareMarksNotReached,
+      ...(this.#times.size > 0 && {
+        times: Object.fromEntries(
+          this.#times
+            .entries()
+            .map(([subject, all]) => [
+              subject,
+              { seeds: all.length, seconds: all.reduce((sum, ms) => sum + ms) / 1000 },
+            ]),
+        ),
+        medianSeconds: median([...this.#times.values()].flat()) / 1000,
+      }),
       featuresNeverMet: this.#pairs.neverMet(),
       ...(this.#branches !== null && { unreachedLines: this.#branches.unreachedLines() }),
       hash: trace.hash(),
@@ -315,7 +347,7 @@ export async function workerFile(): Promise<string> {
 
 /** Numeric seeds sort by value, and before all others. */
 function bySeed(a: string, b: string): number {
-  const difference = Number(a) - Number(b);
+  const difference = Number.parseInt(a, 10) - Number.parseInt(b, 10);
   if (!Number.isNaN(difference) && difference !== 0) return difference;
   return a < b ? -1 : a === b ? 0 : 1;
 }

@@ -86,7 +86,9 @@ async function choose(choice: GeneratedOptions['choice']): Promise<readonly Gene
 function resultsPath({ choice, limits, results }: GeneratedOptions): string | null {
   if (results !== undefined) return results;
   if (!('count' in choice)) return null;
-  return cachePath(`verdicts-${limits.seeds}-${limits.seconds}-${limits.stormMs}-${limits.trials}.jsonl`);
+  return cachePath(
+    `verdicts-${limits.seeds}-${limits.seconds}-${limits.stormMs}-${String(limits.parts).replaceAll(/\W/g, '-').slice(0, 80)}.jsonl`,
+  );
 }
 
 function describeProgress(hunted: readonly GeneratedMutant[], verdicts: VerdictFile): string {

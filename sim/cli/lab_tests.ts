@@ -14,7 +14,6 @@ export async function testSeeds(
     ...options,
     seconds: null,
     stormMs: null,
-    trials: 'none',
     untilFailure: true,
     failures: null,
     requireMarks: false,

@@ -1,4 +1,5 @@
 /** Dispatches the simulator's commands, and turns their errors into exit codes. */
+import { setFlagsFromString } from 'node:v8';
 import { IS_BUILT } from '../root.ts';
 import { UsageError } from './arguments.ts';
 
@@ -59,6 +60,11 @@ const COMMANDS: Readonly<Record<string, Entry>> = {
     needsClone: true,
     load: async () => (await import('./recoveries.ts')).interruptCommand.bind(null, 'requests'),
   },
+  weigh: {
+    what: 'count the lines of the features and time the worlds, for the shares of the seeds',
+    needsClone: true,
+    load: async () => (await import('./weigh.ts')).weighCommand,
+  },
   mutants: {
     what: 'plant known bugs and count the seeds that find them',
     needsClone: true,
@@ -66,7 +72,15 @@ const COMMANDS: Readonly<Record<string, Entry>> = {
   },
 };
 
+/** A seed is short, and takes thousands of functions a few times each. By V8's defaults, compiling them costs a third of its time. */
+const COMPILER_FLAGS = [
+  '--no-maglev-inlining',
+  '--invocation-count-for-turbofan=100000',
+  '--no-lazy-feedback-allocation',
+];
+
 async function main(): Promise<number> {
+  for (const flag of COMPILER_FLAGS) setFlagsFromString(flag);
   const [name = '', ...rest] = process.argv.slice(2);
   if (name === '--help' || name === '-h' || name === 'help') {
     const { runLine } = await import('./run.ts');

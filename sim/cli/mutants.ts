@@ -1,11 +1,11 @@
 /** `npm run mutants`: plants known bugs, and counts how long the simulator takes to find each. */
 
 import type { Command } from 'commander';
-import { partsWithShortOnes, sceneParts } from '../database/explore/hunt_parts.ts';
 import { drawFunctions } from '../database/mutants/blind_draw.ts';
 import { findMutant, readMutants } from '../database/mutants/find.ts';
 import { finderOf } from '../database/mutants/finders.ts';
 import { fileOfName } from '../database/mutants/generated/generate.ts';
+import { allParts } from '../database/mutants/hunt_parts.ts';
 import { runInParallel } from '../database/mutants/in_parallel.ts';
 import { MUTANTS } from '../database/mutants/index.ts';
 import type { Mutant } from '../database/mutants/mutant.ts';
@@ -16,7 +16,6 @@ import {
   type HuntLimits,
   MutantDoesNotRun,
 } from '../database/mutants/runner.ts';
-import { PROFILES } from '../database/world/profiles/all.ts';
 import { median } from '../percentile.ts';
 import { UsageError } from './arguments.ts';
 import { collect, commandLine, countOption, jobsOption, refuse } from './command_line.ts';
@@ -25,11 +24,11 @@ import { ProgressLine } from './progress_line.ts';
 
 const ABOUT =
   'Plants known bugs, and runs the corpus, the scenes and then seeds until one fails. The part that is known to find ' +
-  'a bug goes first (sim/database/mutants/finders.ts), and all parts then get the same limits again. Bugs share the ' +
-  'runs of their part, and pool their time there. One counts as found only when it fails alone.\n\n' +
+  'a bug goes first (sim/database/mutants/finders.ts), and all parts then get the same limits again. Bugs share ' +
+  'their runs. One counts as found only when it fails alone.\n\n' +
   'Generated bugs are small changes drawn from the sources. What the simulator does not find is left to the tests ' +
   'that reach the place, for the same time again.\n\n' +
-  'To look at a run that fails: npm run sim -- --seed 1 --mutant NAME --report run.html';
+  'To look at a run that fails: npm run sim -- --seed 1/general --mutant NAME --report run.html';
 
 interface Values {
   readonly list?: true;
@@ -37,7 +36,6 @@ interface Values {
   readonly seeds: number;
   readonly seconds: number;
   readonly stormMs: number;
-  readonly trials: boolean;
   readonly only?: string;
   readonly jobs: number;
   readonly shrink?: number;
@@ -60,16 +58,17 @@ function mutantsLine(): Command {
       'hunt a JSON list of {name, file, find, replace} instead; may be repeated',
       collect,
     )
-    .addOption(countOption('--seeds <n>', 'seeds per bug, at most', { fallback: 500, min: 1 }))
-    .addOption(countOption('--seconds <n>', 'time per bug, at most', { fallback: 60 }))
+    .addOption(countOption('--seeds <n>', 'seeds per bug, at most', { fallback: 100_000, min: 1 }))
+    .addOption(
+      countOption('--seconds <n>', 'processor time of the runs that each bug meets', { fallback: 60 }),
+    )
     .addOption(countOption('--storm-ms <ms>', 'as in a run', { fallback: 20_000 }))
-    .option('--no-trials', 'only the general world, without short scenarios, scenes, profiles and trials')
     .option(
       '--only <word>',
       'only the parts whose names have it, such as recoveries, corpus, trial or scenes',
     )
     .addOption(jobsOption('bugs hunted at a time'))
-    .addOption(countOption('--shrink <seconds>', 'make the schedule of each run that failed small'))
+    .addOption(countOption('--shrink <seconds>', 'make the schedule of each storm that failed small'))
     .option('--json', 'the scoreboard as JSON')
     .optionsGroup('To measure the simulator with bugs that it was not built for:')
     .addOption(
@@ -78,10 +77,7 @@ function mutantsLine(): Command {
       }),
     )
     .option('--needing-faults', 'only the bugs that their file marks with needsFault')
-    .option(
-      '--blind',
-      'give each bug the runs that take --seconds of processor time without a bug, and no scene',
-    )
+    .option('--blind', 'only plain seeds: no corpus, no scene, and no part that is known to find a bug')
     .optionsGroup('Generated bugs:')
     .addOption(countOption('--generated <n>', 'hunt so many', { min: 1 }))
     .option('--draw <text>', 'which: the same text draws the same ones', '1')
@@ -105,21 +101,13 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
     process.stdout.write(`${drawFunctions(values.functions, draw).join('\n')}\n`);
     return 0;
   }
-  const limits = {
-    // Only the general world's runs are shrunk.
-    hasShortScenarios: values.shrink === undefined,
-    only: values.only,
-    isBlind: values.blind === true,
+  const limits: HuntLimits = {
+    parts: values.only === undefined ? (values.blind ? 'seeds' : 'all') : partsNamed(values.only),
     seeds,
     seconds,
     stormMs,
-    trials: values.trials ? ('all' as const) : ('none' as const),
     shrinkSeconds: values.shrink ?? null,
   };
-  if (values.only !== undefined) {
-    refuse(line, ['shrink', 'no-trials'], 'hunts only in the general world, so it does not go with --only');
-    checkOnly(values.only);
-  }
   const names = positionals.filter((name) => fileOfName(name) !== null);
   if (values.generated !== undefined || names.length > 0) {
     refuse(line, ['shrink', 'needing-faults'], 'is for known bugs');
@@ -152,51 +140,51 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
       () => `${hunts.length}/${chosen.length} bugs, ${hunts.filter(({ found }) => !found).length} not found`,
     );
   };
-  const hunting = limits.isBlind
-    ? hunter.huntTogether(chosen, { ...limits, jobs }, (_mutant, end) => onEnd(end))
-    : huntKnownFirst(hunter, chosen, { ...limits, jobs }, onEnd);
+  const hunting =
+    limits.parts !== 'all'
+      ? hunter.huntTogether(chosen, { ...limits, jobs }, (_mutant, end) => onEnd(end))
+      : huntKnownFirst(hunter, chosen, { ...limits, jobs }, onEnd);
   await hunting.finally(() => hunter.end());
   progress.end();
   if (values.json === true) process.stdout.write(`${JSON.stringify(hunts, null, 2)}\n`);
   else process.stdout.write(summarize(hunts, (performance.now() - startedAt) / 1000));
-  return hunts.every(({ found }) => found) ? 0 : 1;
+  for (const failed of hunter.failedRuns) process.stderr.write(`FAILED: ${failed}\n`);
+  return hunts.every(({ found }) => found) && hunter.failedRuns.size === 0 ? 0 : 1;
 }
 
-/** The bugs that one part is known to find share its runs. Each of the others, and each that its part misses, meets all parts. */
+/** The bugs that one part is known to find share its runs. The others, and those that their part misses, then meet all parts. */
 async function huntKnownFirst(
   hunter: Hunter,
   mutants: readonly Mutant[],
   limits: HuntLimits & { readonly jobs: number },
   onEnd: (hunt: Hunt | MutantDoesNotRun) => void,
 ): Promise<void> {
-  // Only the general world can be shrunk.
-  const isFree = limits.trials === 'all' && limits.shrinkSeconds === null && limits.only === undefined;
-  const partOf = (mutant: Mutant) => (isFree && MUTANTS.includes(mutant) ? finderOf(mutant.name) : undefined);
-  const huntEverywhere = async (mutant: Mutant, earlierSeconds = 0): Promise<void> => {
-    const hunt = await hunter.hunt(mutant, limits);
-    onEnd({ ...hunt, seconds: earlierSeconds + hunt.seconds });
-  };
-  const huntIn = async (part: string, own: readonly Mutant[]): Promise<void> => {
-    const missed = new Map<Mutant, number>();
-    await hunter.huntTogether(own, { ...limits, part, jobs: 1 }, (mutant, end) => {
-      if (end instanceof MutantDoesNotRun || end.found) onEnd(end);
-      else missed.set(mutant, end.seconds);
-    });
-    for (const [mutant, seconds] of missed) await huntEverywhere(mutant, seconds);
-  };
-  const unknown = mutants.flatMap((mutant) => (partOf(mutant) ? [] : () => huntEverywhere(mutant)));
-  const known = [...new Set(mutants.flatMap((mutant) => partOf(mutant) ?? []))].flatMap((part) =>
-    compatibleSets(mutants.filter((mutant) => partOf(mutant) === part)).map((own) => () => huntIn(part, own)),
+  const groups = Map.groupBy(
+    mutants,
+    (mutant) => (MUTANTS.includes(mutant) && finderOf(mutant.name)) || null,
   );
-  // The first hunt in all parts surveys them, and another one would only wait for that.
-  const hunts = [...unknown.slice(0, 1), ...known, ...unknown.slice(1)];
-  await runInParallel(hunts, limits.jobs, (hunt) => hunt());
+  const missed = groups.get(null) ?? [];
+  const known = [...groups].flatMap(([part, all]) =>
+    part === null ? [] : compatibleSets(all).map((own) => ({ part, own })),
+  );
+  // Each job counts the time of the whole process.
+  const ofJob = { ...limits, jobs: 1, seconds: limits.seconds * Math.min(limits.jobs, known.length) };
+  await runInParallel(known, limits.jobs, ({ part, own }) =>
+    hunter.huntTogether(own, { ...ofJob, parts: [part] }, (mutant, end) => {
+      if (end instanceof MutantDoesNotRun || end.found) onEnd(end);
+      else missed.push(mutant);
+    }),
+  );
+  await hunter.huntTogether(missed, limits, (_mutant, end) => onEnd(end));
 }
 
-function checkOnly(word: string): void {
-  const parts = [...partsWithShortOnes(1), ...sceneParts(), ...PROFILES.map(({ name }) => `${name} profile`)];
-  if (!parts.some((part) => part.includes(word)))
-    throw new UsageError(`--only: no part of a seed has '${word}' in its name`);
+/** The part of that name, or else all whose names have the word. */
+function partsNamed(word: string): string[] {
+  const all = allParts();
+  const parts = all.includes(word) ? [word] : all.filter((part) => part.includes(word));
+  if (parts.length === 0)
+    throw new UsageError(`--only: no world, and no file of scenes, has '${word}' in its name`);
+  return parts;
 }
 
 function choose(names: readonly string[]): readonly Mutant[] {
@@ -204,9 +192,9 @@ function choose(names: readonly string[]): readonly Mutant[] {
   return names.map(findMutant);
 }
 
-function formatHunt({ mutant, found, seeds, seconds, check, shrunk }: Hunt, width: number): string {
+function formatHunt({ mutant, found, seeds, seconds, check, part, shrunk }: Hunt, width: number): string {
   const time = `${seconds.toFixed(1)} s`.padStart(8);
-  const outcome = found ? `found at seed ${String(seeds).padStart(4)}` : `NOT FOUND in ${seeds} seeds`;
+  const outcome = found ? `found at seed ${seeds}/${part}` : `NOT FOUND in ${seeds} seeds`;
   const schedule = shrunk === null ? '' : `, ${shrunk.from} steps shrunk to ${shrunk.to}`;
   return `${mutant.padEnd(width)}  ${time}  ${outcome}  ${check}${schedule}`.trimEnd();
 }

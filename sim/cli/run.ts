@@ -5,22 +5,17 @@ import type { RunResult } from '../database/world/result.ts';
 import { IS_BUILT, SIM } from '../root.ts';
 import { quoted, UsageError } from './arguments.ts';
 import { Campaign } from './campaign.ts';
-import { commandLine, countOption, namesUnder, refuse } from './command_line.ts';
+import { collect, commandLine, countOption, namesUnder, refuse } from './command_line.ts';
 import { Comparison } from './comparison.ts';
 import { formatFigure } from './format_figure.ts';
 import { declaredMarks } from './marks.ts';
 import { type Outputs, outputOptions, type ReportOptions, runWithReport } from './outputs.ts';
-import { type Chosen, type Subject, subjectOf, subjectOptions, WORLD_STORM_MS } from './subject.ts';
+import { type Chosen, openSeed, type Subject, subjectOf, subjectOptions, WORLD_STORM_MS } from './subject.ts';
 import { formatSummary, labCounts } from './summary.ts';
 
 const OF_MANY = 'Many seeds:';
 const OF_ONE = 'With --seed:';
-/**
- * These options need trials. Without them, a seed that failed in a trial would seem fixed, and the trials' coverage marks
- * would seem unreachable.
- */
-const NEEDS_TRIALS = ['failures', 'require-marks', 'until-marks'];
-const NOT_FOR_LABS = ['no-trials', 'require-marks', 'until-marks', 'coverage'];
+const NOT_FOR_LABS = ['world', 'require-marks', 'until-marks', 'coverage'];
 const DEFAULT_SEEDS = 200;
 
 interface Values extends Chosen, Outputs {
@@ -30,7 +25,7 @@ interface Values extends Chosen, Outputs {
   readonly minutes?: number;
   readonly seconds?: number;
   readonly first: number;
-  readonly trials: boolean;
+  readonly world?: string[];
   readonly jobs?: number;
   readonly untilFailure?: true;
   readonly failures?: string;
@@ -48,7 +43,10 @@ export function runLine(): Command {
   const line = subjectOptions(commandLine('[run]', about))
     .option('--seed <seed>', 'run this one seed (any text) and print what it did')
     .addOption(
-      countOption('--storm-ms <ms>', `simulated time with faults (default: ${WORLD_STORM_MS}, or the lab's)`),
+      countOption(
+        '--storm-ms <ms>',
+        `simulated time with faults, in a lab or the general storm (default: the lab's, or ${WORLD_STORM_MS})`,
+      ),
     )
     .optionsGroup(OF_MANY)
     .addOption(
@@ -61,7 +59,7 @@ export function runLine(): Command {
     .addOption(countOption('--minutes <n>', 'run seeds for so long instead', positive))
     .addOption(countOption('--seconds <n>', 'the same, in seconds', positive))
     .addOption(countOption('--first <n>', 'the number of the first seed', { fallback: 1 }))
-    .option('--no-trials', 'only the general world, without profiles and trials')
+    .option('--world <name>', 'only this world, such as search or general; may be repeated', collect)
     .addOption(countOption('--jobs <n>', 'worker threads (default: cores)', positive))
     .option('--until-failure', 'stop at the first failing seed')
     .option('--failures <file>', 'keep failing seeds there, and run them first the next time')
@@ -83,11 +81,14 @@ export function runLine(): Command {
 export async function runCommand(args: readonly string[]): Promise<number> {
   const line = runLine().parse(args, { from: 'user' });
   const values = line.opts<Values>();
-  const subject = await subjectOf(values);
-  const { seed, lab, minutes = 0, untilMarks, stormMs = subject.stormMs } = values;
+  if (values.seed === '') throw new UsageError('--seed takes a text that is not empty');
+  const { subject, seed } =
+    values.seed === undefined
+      ? { subject: await subjectOf(values), seed: null }
+      : await openSeed(values.seed, values);
+  const { lab, minutes = 0, untilMarks, stormMs = subject.stormMs } = values;
   const isUsualStorm = stormMs === subject.stormMs;
-  if (seed !== undefined) {
-    if (seed === '') throw new UsageError('--seed takes a text that is not empty');
+  if (seed !== null) {
     refuse(line, namesUnder(line, OF_MANY), 'is for many seeds, not for the one of --seed');
     const replay = `--seed ${quoted(seed)}${isUsualStorm ? '' : ` --storm-ms ${stormMs}`}${subject.flags}`;
     if (!values.twice) return runOne(subject, seed, { ...values, stormMs, replay });
@@ -97,7 +98,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
   }
   refuse(line, ['mutant', ...namesUnder(line, OF_ONE)], 'is for one run: name its seed with --seed');
   if (lab !== undefined) refuse(line, NOT_FOR_LABS, "is for EnvelopeDB's world, not for a lab");
-  if (!values.trials) refuse(line, NEEDS_TRIALS, 'needs the trials, which --no-trials leaves out');
+  if (values.world !== undefined) refuse(line, ['require-marks', 'until-marks'], 'needs all worlds');
   if (IS_BUILT) refuse(line, ['coverage', 'until-marks'], 'needs a clone of the repository');
   const seconds = 60 * minutes + (values.seconds ?? 0);
   const campaign = new Campaign({
@@ -106,7 +107,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     seconds: seconds > 0 ? seconds : null,
     ...(lab !== undefined && { lab }),
     stormMs: lab !== undefined && isUsualStorm ? null : stormMs,
-    trials: values.trials ? 'all' : 'none',
+    ...(values.world && { worlds: values.world }),
     jobs: values.jobs ?? null,
     untilFailure: values.untilFailure === true,
     failures: values.failures ?? null,
@@ -114,8 +115,8 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     ...(untilMarks !== undefined && { enough: { seeds: untilMarks, marks: declaredMarks('sometimes') } }),
     coverage: values.coverage === true,
   });
-  // The first Ctrl-C ends the campaign with a summary. The second exits at once.
-  process.once('SIGINT', () => campaign.stop());
+  // The first signal ends the campaign with a summary. The second exits at once.
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => campaign.stop());
   const summary = await campaign.run();
   process.stdout.write(values.json ? `${JSON.stringify(summary, null, 2)}\n` : formatSummary(summary));
   return summary.ok ? 0 : 1;
@@ -158,13 +159,14 @@ function verdictOf({ failure, undecided }: RunResult): string {
 /** @param replay The arguments that repeat the run. */
 export function describeRun(result: RunResult, seconds: number, replay: string): string {
   const { events, operations, faults, crashes, lab } = result;
-  const lines = [
-    `seed ${result.seed}: ${verdictOf(result)}`,
+  const figures = [
     `  ${result.simulatedSeconds.toFixed(1)} s simulated in ${seconds.toFixed(2)} s: ${formatFigure(result.simulatedSeconds / seconds)} simulated seconds per second`,
     lab === undefined
       ? `  ${events} events, ${operations} operations, ${result.entries} entries committed, ${faults} faults, ${crashes} crashes, ${result.elections} elections`
       : `  ${events} events, ${labCounts(result, lab.successes)}`,
   ];
+  // A trial counts nothing.
+  const lines = [`seed ${result.seed}: ${verdictOf(result)}`, ...(events > 0 || lab ? figures : [])];
   if (result.undecided > 0)
     lines.push('  NOT DECIDED whether the history is linearizable: it was too hard to search');
   if (lab?.timeline) lines.push('', lab.timeline);

@@ -3,7 +3,6 @@
 import { statSync, writeFileSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Shrunk } from '../database/world/reducer.ts';
-import { isTrialOrProfileFailure } from '../database/world/result.ts';
 import { printable } from '../report/short_line.ts';
 import { formatStory } from '../report/story.ts';
 import { SIM } from '../root.ts';
@@ -11,7 +10,7 @@ import { expectWritable, quoted, UsageError } from './arguments.ts';
 import { commandLine, countOption } from './command_line.ts';
 import { counted } from './counted.ts';
 import { ProgressLine } from './progress_line.ts';
-import { type Chosen, openScenario, type Subject, subjectOf, subjectOptions } from './subject.ts';
+import { type Chosen, openScenario, openSeed, type Subject, subjectOptions } from './subject.ts';
 
 const LINES_SHOWN_MAX = 60;
 const PROGRESS_LINE_MS = 10_000;
@@ -40,22 +39,16 @@ export async function shrinkCommand(args: readonly string[]): Promise<number> {
   if (/\.[cm]?[jt]s$/.test(name))
     throw new UsageError(`shrink takes a seed: shrink SEED --lab ${quoted(name)}`);
   const saved = name.endsWith('.json') ? await openScenario(name, values) : null;
-  const subject = saved?.subject ?? (await subjectOf(values));
+  const { subject, seed } = saved === null ? await openSeed(name, values) : { ...saved, seed: '' };
   const { seconds, noises, stormMs = subject.stormMs } = values;
   const { scenario, result } =
     saved === null
-      ? await subject.scenarioOf(name, stormMs)
+      ? await subject.scenarioOf(seed, stormMs)
       : { scenario: saved.scenario, result: await subject.play(saved.scenario, stormMs, null) };
   const { failure } = result;
-  const title = saved === null ? `seed ${name}` : name;
+  const title = saved === null ? `seed ${seed}` : name;
   if (failure === null) {
     process.stdout.write(`${title}: every check held, there is nothing to shrink\n`);
-    return 1;
-  }
-  if (isTrialOrProfileFailure(failure)) {
-    process.stdout.write(
-      `${title} fails: ${failure.check}\n${failure.message}\nthis failure is outside the seed's own schedule, and runs again with its seed alone: ${SIM} --seed ${quoted(name)} --storm-ms ${stormMs}${subject.flags}\n`,
-    );
     return 1;
   }
   const out = values.out ?? `failure-${name.replaceAll(/[^\w.-]/g, '_')}.json`;

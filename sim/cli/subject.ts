@@ -12,12 +12,15 @@ import {
 } from '../database/explore/scenario_file.ts';
 import { eventCountOf, shrinkShortScenario } from '../database/explore/search/smaller.ts';
 import { describeShortScenario, type ShortScenario } from '../database/explore/short_scenario.ts';
+import { type NamedSeed, named, playSeed } from '../database/seeds/play_seed.ts';
+import { GENERAL } from '../database/seeds/worlds.ts';
 import type { ShrinkOptions, Shrunk } from '../database/world/reducer.ts';
 import type { RunResult } from '../database/world/result.ts';
-import { recordSeed, runScenario, runSeed } from '../database/world/run.ts';
+import { recordSeed, runScenario } from '../database/world/run.ts';
 import * as worldScenario from '../database/world/scenario.ts';
 import { shrinkScenario } from '../database/world/shrink.ts';
 import { World } from '../database/world/world.ts';
+import { SimRandom } from '../env/random.ts';
 import { loadLab } from '../lab/load.ts';
 import { play } from '../lab/play.ts';
 import { recordLab } from '../lab/record_lab.ts';
@@ -85,6 +88,45 @@ export async function subjectOf(chosen: Chosen): Promise<Subject> {
   return (lab === undefined ? worldSubject(flags) : await labSubject(lab, flags)) as Subject;
 }
 
+/** The subject that runs this seed, and the seed with the name of its world. @throws UsageError, LabError */
+export async function openSeed(given: string, chosen: Chosen): Promise<{ subject: Subject; seed: string }> {
+  const general = await subjectOf(chosen);
+  if (chosen.lab !== undefined) return { subject: general, seed: given };
+  const drawn = named(given);
+  return { subject: subjectOfWorld(general, drawn), seed: drawn.seed };
+}
+
+function subjectOfWorld(general: Subject, { seed, world }: NamedSeed): Subject {
+  if (world.kind === 'storm') return general;
+  if (world.kind === 'trial') {
+    const refuse = (what: string) => () =>
+      Promise.reject(
+        new UsageError(
+          `seed ${seed} is a trial, which cannot be ${what}: try ${seed.replace(/[^/]+$/, GENERAL)}`,
+        ),
+      );
+    return { ...general, record: refuse('recorded'), scenarioOf: refuse('shrunk') };
+  }
+  // The steps are drawn while they run, so a trace or a report comes from their replay.
+  const short = shortSubject(general.flags);
+  const draw = () => world.play(new SimRandom(seed));
+  const subject: Subject<ShortScenario> = {
+    ...short,
+    stormMs: general.stormMs,
+    play: async (what, stormMs, onLine) => {
+      if (typeof what !== 'string') return short.play(what, stormMs, onLine);
+      const { scenario, result } = draw();
+      return { ...(onLine === null ? result : await short.play(scenario, stormMs, onLine)), seed };
+    },
+    record: async (what, options) => {
+      const recorded = await short.record(typeof what === 'string' ? draw().scenario : what, options);
+      return { ...recorded, result: { ...recorded.result, seed } };
+    },
+    scenarioOf: async () => draw(),
+  };
+  return subject as Subject;
+}
+
 /** Reads a scenario. One that a lab has saved names that lab, unless `--lab` does. */
 export async function openScenario(
   file: string,
@@ -106,7 +148,7 @@ function worldSubject(flags: string): Subject<worldScenario.Scenario> {
     stormMs: WORLD_STORM_MS,
     play: async (what, stormMs, onLine) =>
       typeof what === 'string'
-        ? runSeed(what, { stormMs, ...(onLine && { onLine }) })
+        ? playSeed(what, { stormMs, ...(onLine && { onLine }) })
         : runScenario(what, onLine),
     async record(what, options) {
       const { result, record, operations } = recordRun(what, options);
@@ -122,7 +164,6 @@ function worldSubject(flags: string): Subject<worldScenario.Scenario> {
   };
 }
 
-/** It has no seeds, so only a file leads here. */
 function shortSubject(flags: string): Subject<ShortScenario> {
   return {
     flags,

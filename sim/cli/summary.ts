@@ -1,5 +1,6 @@
 /** Formats the summary of a campaign. */
 
+import { SHARES } from '../database/seeds/shares.ts';
 import type { CampaignSummary } from './campaign.ts';
 import { counted } from './counted.ts';
 import { formatFigure } from './format_figure.ts';
@@ -65,11 +66,30 @@ function worldLines(summary: CampaignSummary): string[] {
       `  ${summary.undecided} histories NOT DECIDED, too hard as a whole, too: those of seeds ${which}`,
     );
   }
-  for (const mark of marksNeverReached) lines.push(`  never reached: ${mark}`);
-  for (const mark of rareMarksNotReached) lines.push(`  not reached, but rare: ${mark}`);
+  lines.push(...timeLines(summary));
+  // A failure matters more, and a short campaign misses hundreds.
+  if (failed.length === 0 && (!summary.ok || summary.unreachedLines !== undefined)) {
+    for (const mark of marksNeverReached) lines.push(`  never reached: ${mark}`);
+    for (const mark of rareMarksNotReached) lines.push(`  not reached, but rare: ${mark}`);
+  }
   if (summary.unreachedLines !== undefined) lines.push(...coverageLines(summary));
   for (const { seed, check } of failed) lines.push(`seed ${seed} FAILED: ${check}`);
   return lines;
+}
+
+function timeLines({ times = {}, medianSeconds }: CampaignSummary): string[] {
+  if (medianSeconds === undefined) return [];
+  const all = Object.entries(times).sort(([, one], [, other]) => other.seconds - one.seconds);
+  const total = all.reduce((sum, [, { seconds }]) => sum + seconds, 0);
+  const width = Math.max(...all.map(([name]) => name.length));
+  const percent = (share: number): string => `${(100 * share).toFixed(1).padStart(4)} %`;
+  return [
+    `  a seed took ${medianSeconds.toFixed(2)} s of processor time at the median. The shares of that time:`,
+    ...all.map(([name, { seeds, seconds }]) => {
+      const due = SHARES.get(name);
+      return `    ${name.padEnd(width)}  ${percent(seconds / total)} in ${counted(seeds, 'seed')}${due === undefined ? '' : `, for ${percent(due).trim()} of the code`}`;
+    }),
+  ];
 }
 
 function coverageLines({ unreachedLines = {}, featuresNeverMet = {} }: CampaignSummary): string[] {

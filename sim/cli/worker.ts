@@ -1,8 +1,8 @@
 /** The worker thread of a campaign. It runs the seeds or scenarios that it receives. */
 
 import { parentPort } from 'node:worker_threads';
-import type { RunOptions, RunResult } from '../database/world/result.ts';
-import { runSeed } from '../database/world/run.ts';
+import { playSeed } from '../database/seeds/play_seed.ts';
+import type { RunResult } from '../database/world/result.ts';
 import type { LabSource } from '../lab/lab.ts';
 import { loadLab } from '../lab/load.ts';
 import { play } from '../lab/play.ts';
@@ -17,7 +17,6 @@ export interface SeedOrder {
 }
 
 export interface WorkerOrder extends SeedOrder {
-  readonly trials: NonNullable<RunOptions['trials']>;
   /** The file of a user's lab. */
   readonly lab?: string | undefined;
 }
@@ -60,8 +59,8 @@ async function run(order: WorkerOrder | ReplayOrder): Promise<RunResult> {
     return (await play(lab, parseScenario(readInput(order.scenario), order.scenario, settingsOf(lab))))
       .result;
   }
-  const { seed, stormMs, trials, lab } = order;
-  return lab === undefined ? runSeed(seed, { stormMs: stormMs ?? 0, trials }) : await runLabSeed(lab, order);
+  const { seed, stormMs, lab } = order;
+  return lab === undefined ? playSeed(seed, { stormMs: stormMs ?? 0 }) : await runLabSeed(lab, order);
 }
 
 parentPort?.on('message', async (order: WorkerOrder | ReplayOrder | 'blocks') => {

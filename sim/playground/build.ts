@@ -13,7 +13,7 @@ const STAND_INS: readonly (readonly [imported: RegExp, file: string])[] = [
   [/^node:(fs|module|path)$/, 'unavailable.ts'],
   [/\/sandbox\/(machine|sandbox)\.ts$/, 'unavailable.ts'],
   [/\/driver_session\.ts$/, 'unavailable.ts'],
-  [/\/(trials|profiles)\/all\.ts$/, 'unavailable.ts'],
+  [/\/profiles\/all\.ts$/, 'unavailable.ts'],
   [/\/audit\/profiles\.ts$/, 'unavailable.ts'],
   [/\/model\/request\.ts$/, 'unavailable.ts'],
 ];

@@ -3,12 +3,7 @@
  * differ: their clients normally pause so that old history can be discarded, but not while recording.
  */
 import type { Operation } from '../check/history.ts';
-import {
-  type Failure,
-  isTrialOrProfileFailure,
-  type RunOptions,
-  type RunResult,
-} from '../database/world/result.ts';
+import type { Failure, RunResult } from '../database/world/result.ts';
 import { runWorld } from '../database/world/run.ts';
 import type { Scenario } from '../database/world/scenario.ts';
 import { World } from '../database/world/world.ts';
@@ -23,7 +18,6 @@ export interface RecordOptions {
   readonly replay: string;
   /** The git commit of the sources, if known. */
   readonly commit: string | null;
-  readonly trials?: RunOptions['trials'];
   readonly onLine?: (line: string) => void;
 }
 
@@ -38,7 +32,7 @@ export interface RecordedRun {
 export function recordRun(
   subject: string | Scenario,
   options: RecordOptions,
-  run = (world: World): RunResult => runWorld(world, options.stormMs, options.trials),
+  run = (world: World): RunResult => runWorld(world, options.stormMs),
 ): RecordedRun {
   const script = typeof subject === 'string' ? null : subject;
   const seed = typeof subject === 'string' ? subject : subject.seed;
@@ -70,15 +64,9 @@ function explain(failure: Failure, recorder: Recorder): string {
   if (recorder.offending.length === 0 || (check !== 'linearizability' && check !== 'expiry')) {
     // The final check may also have objected, after the failure that is shown.
     recorder.onOffending([]);
-    return messageOf(failure);
+    return failure.message;
   }
   const { offending, answeringLane } = recorder;
   const node = answeringLane === null ? null : `node ${answeringLane}`;
   return explainWrongAnswer(check, offending, node);
-}
-
-/** The record shows only the cluster, so the message must say when the failure came from a trial. */
-function messageOf(failure: Failure): string {
-  if (!isTrialOrProfileFailure(failure)) return failure.message;
-  return `${failure.message}\n\nThat was found in a trial or a profile. The cluster that is shown here held all its checks.`;
 }

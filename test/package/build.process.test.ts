@@ -159,7 +159,7 @@ describe('the installed package', () => {
 
   if (IS_LONG)
     it('runs a campaign of seeds', () => {
-      const line = 'npx envelopedb sim --first 2 --seeds 1 --no-trials --storm-ms 500';
+      const line = 'npx envelopedb sim --first 2 --seeds 1 --world general --storm-ms 500';
       expect(consumer.shell(line)).toMatchObject({ status: 0 });
     });
 

@@ -7,9 +7,9 @@ import { SUITE_NAMES, SUITES } from './suites.ts';
 import { type Group, groupOf, testFiles } from './tiers.ts';
 
 /** The same for every commit, so that CI fails only for what the commit has changed. */
-export const CI_SEEDS = { first: 2, count: 2 };
+export const CI_SEEDS = { first: 1, count: 100 };
 /** The release run goes on past the first number until its seeds have reached every coverage mark. */
-const LONG_SEEDS = { min: 30, max: 1000 };
+const LONG_SEEDS = { min: 1000, max: 20_000 };
 const HUNT = { steps: 4, seconds: 300 };
 
 const LINT = steps.program('lint', ['node_modules/@biomejs/biome/bin/biome', 'check', '.']);

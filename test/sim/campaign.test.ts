@@ -14,7 +14,7 @@ const OPTIONS = {
   seeds: 1000,
   seconds: null,
   stormMs: 200,
-  trials: 'all',
+  worlds: ['general'],
   jobs: 1,
   untilFailure: false,
   failures: null,
@@ -22,14 +22,12 @@ const OPTIONS = {
 } as const;
 
 describe('a campaign', () => {
-  const [first, second] = ['1', '2'].map((seed) =>
-    runSeed(seed, { stormMs: OPTIONS.stormMs, trials: 'none' }),
-  );
+  const [first, second] = ['1', '2'].map((seed) => runSeed(`${seed}/general`, { stormMs: OPTIONS.stormMs }));
 
   it('names the seed whose thread has died', async () => {
     // An invalid number, which crashes the worker thread.
     const campaign = new Campaign({ ...OPTIONS, first: 77, stormMs: 1n as unknown as number });
-    await expect(campaign.run()).rejects.toThrow(/^the thread that ran seed 77 has died: ./);
+    await expect(campaign.run()).rejects.toThrow(/^the thread that ran seed 77\/general has died: ./);
   });
 
   it('counts a history that was too hard to check as neither passed nor failed', () => {
@@ -79,7 +77,7 @@ describe('a campaign', () => {
 
   if (IS_LONG)
     it('lists the branches that it never ran, and the features that never met', async () => {
-      const summary = await new Campaign({ ...OPTIONS, seeds: 2, trials: 'none', coverage: true }).run();
+      const summary = await new Campaign({ ...OPTIONS, seeds: 2, coverage: true }).run();
       const source = readFileSync('src/kv/state_machine.ts', 'utf8').split('\n');
       const unreached = summary.unreachedLines?.['src/kv/state_machine.ts']
         .map((line) => source[line - 1])
@@ -102,7 +100,7 @@ describe('a campaign', () => {
       return nowMs;
     });
     const enough = { seeds: 1, marks: second.marks.filter((mark) => !first.marks.includes(mark)) };
-    const summary = await new Campaign({ ...OPTIONS, seeds: 3, trials: 'none', enough }, line).run();
+    const summary = await new Campaign({ ...OPTIONS, seeds: 3, enough }, line).run();
     const marks = Object.keys(summary.marks).length;
     expect(shown).toHaveLength(2);
     expect(shown[0]).toMatch(
@@ -114,16 +112,16 @@ describe('a campaign', () => {
 
   it('does not end early before it has enough seeds', async () => {
     const enough = { seeds: 2, marks: first.marks };
-    expect((await new Campaign({ ...OPTIONS, seeds: 3, trials: 'none', enough }).run()).seeds).toBe(2);
+    expect((await new Campaign({ ...OPTIONS, seeds: 3, enough }).run()).seeds).toBe(2);
   });
 
-  it('returns the results so far when it is stopped, and without trials only the marks of its world', async () => {
+  it('returns the results so far when it is stopped', async () => {
     let nowMs = 0;
     const line = new ProgressLine({ write: () => campaign.stop() }, () => {
       nowMs += 60_000;
       return nowMs;
     });
-    const campaign = new Campaign({ ...OPTIONS, trials: 'none' }, line);
+    const campaign = new Campaign({ ...OPTIONS }, line);
     const summary = await campaign.run();
     expect(summary).toMatchObject({ ok: true, seeds: 1, failed: [], events: first.events });
     expect(Object.keys(summary.marks)).toEqual(first.marks);

@@ -20,8 +20,6 @@ import { scratchFolder } from '../scratch_folder.ts';
 /** A planted bug, and three requests that expose it to clients. */
 const UNASKED = ['--mutant', 'reads-of-a-follower-unasked'];
 const EXAMPLE = 'test/sim/scenarios/reads_of_a_follower_ask_the_leader.json';
-/** A seed that draws only quick profiles. Seed 1 takes several times as long. */
-const QUICK_SEED = '2';
 
 let directory = '';
 
@@ -53,8 +51,8 @@ describe('a run', () => {
     expect(report).toBe('--report is for one run: name its seed with --seed');
     const twice = await refusal(() => runCommand(['--seed', '7', '--twice', '--trace']));
     expect(twice).toBe('--trace does not go with --twice');
-    const store = await refusal(() => runCommand(['--no-trials', '--failures', join(directory, 'f.json')]));
-    expect(store).toBe('--failures needs the trials, which --no-trials leaves out');
+    const marks = await refusal(() => runCommand(['--world', 'general', '--require-marks']));
+    expect(marks).toBe('--require-marks needs all worlds');
     const mutant = await refusal(() => runCommand(['--mutant', 'second-vote']));
     expect(mutant).toBe('--mutant is for one run: name its seed with --seed');
   });
@@ -76,10 +74,10 @@ describe('a run', () => {
   it.each(['--report', '--transcript', '--history'])(
     'names the file of %s that cannot be written',
     async (option) => {
-      const message = await refusal(() => runCommand(['--seed', '7', option, directory]));
+      const message = await refusal(() => runCommand(['--seed', '7/general', option, directory]));
       expect(message).toMatch(`cannot write ${directory}: EISDIR`);
       const missing = join(directory, 'none', 'file');
-      expect(await refusal(() => runCommand(['--seed', '7', option, missing]))).toMatch(
+      expect(await refusal(() => runCommand(['--seed', '7/general', option, missing]))).toMatch(
         `cannot write ${missing}: ENOENT`,
       );
     },
@@ -95,7 +93,7 @@ describe('a run', () => {
 
   it('leaves no file behind when one of several cannot be written', async () => {
     const report = join(directory, 'run.html');
-    await refusal(() => runCommand(['--seed', '7', '--report', report, '--history', directory]));
+    await refusal(() => runCommand(['--seed', '7/general', '--report', report, '--history', directory]));
     expect(existsSync(report)).toBe(false);
   });
 });
@@ -169,22 +167,27 @@ describe('planted bugs', () => {
   });
 });
 
-if (IS_LONG)
-  describe('a targeted trial that fails', () => {
-    it("is reported separately from the seed's cluster run, and has no schedule to shrink", () => {
-      const planted = ['--storm-ms', '200', '--mutant', 'memtable-used-under-iterator'];
-      const transcript = join(directory, 'run.txt');
-      expect(sim('--seed', QUICK_SEED, ...planted, '--transcript', transcript).status).toBe(1);
-      expect(readFileSync(transcript, 'utf8')).toContain(
-        'The cluster that is shown here held all its checks.',
-      );
-      const { status, stdout } = sim('shrink', QUICK_SEED, ...planted);
-      expect(stdout).toContain(
-        `again with its seed alone: npm run sim -- --seed ${QUICK_SEED} --storm-ms 200 --mutant memtable-used-under-iterator`,
-      );
-      expect(status).toBe(1);
-    });
+describe('a seed that runs a trial', () => {
+  it('has no report, and no schedule to shrink', async () => {
+    const report = ['--report', join(directory, 'run.html')];
+    expect(await refusal(() => runCommand(['--seed', '7/log-trial', ...report]))).toBe(
+      'seed 7/log-trial is a trial, which cannot be recorded: try 7/general',
+    );
+    expect(sim('shrink', '7/log-trial').stderr).toContain('cannot be shrunk');
   });
+});
+
+describe('a seed that draws steps', () => {
+  it('is shrunk and replayed as a short scenario', () => {
+    const [out, planted] = [join(directory, 'steps.json'), ['--mutant', 'change-of-member-clears-expiry']];
+    const seeds = ['--only', 'commands', '--json', 'change-of-member-clears-expiry'];
+    const [hunt] = JSON.parse(sim('mutants', ...seeds).stdout);
+    expect(sim('shrink', `${hunt.seeds}/commands`, ...planted, '--seconds', '2', '--out', out).status).toBe(
+      0,
+    );
+    expect([sim('replay', out, ...planted).status, sim('replay', out).status]).toEqual([1, 0]);
+  });
+});
 
 describe('the command line', () => {
   it('refuses an unknown option or condition', async () => {
@@ -206,11 +209,11 @@ describe('the command line', () => {
 
 describe('the store of failing seeds', () => {
   const CAMPAIGN: CampaignOptions = {
-    first: Number(QUICK_SEED),
+    first: 2,
     seeds: 1,
     seconds: null,
     stormMs: 200,
-    trials: 'all',
+    worlds: ['general'],
     jobs: 1,
     untilFailure: false,
     failures: null,
@@ -252,9 +255,9 @@ describe('the store of failing seeds', () => {
   it('makes a campaign run each stored seed first and only once, with the fault duration that failed', async () => {
     const file = join(directory, 'failures.json');
     const store = new FailureStore(file);
-    store.failed({ seed: QUICK_SEED, stormMs: 200, check: 'liveness' });
-    store.failed({ seed: QUICK_SEED, stormMs: 300, check: 'liveness' });
-    const summary = await new Campaign({ ...CAMPAIGN, trials: 'none', failures: file }).run();
+    store.failed({ seed: '2/general', stormMs: 200, check: 'liveness' });
+    store.failed({ seed: '2/general', stormMs: 300, check: 'liveness' });
+    const summary = await new Campaign({ ...CAMPAIGN, failures: file }).run();
     // The seed runs with both storm lengths, and neither run fails.
     expect(summary).toMatchObject({ ok: true, seeds: 2 });
     expect(JSON.parse(readFileSync(file, 'utf8'))).toEqual([]);

@@ -92,7 +92,7 @@ function seedOf(fits: (scenario: Scenario) => boolean): {
   for (let seed = 1; ; seed++) {
     const { spares } = drawOptions(new SimRandom(`${seed}`).fork('options'));
     if (spares === 0) continue;
-    const { scenario, result } = recordSeed(`${seed}`, STORM_MS, 'none');
+    const { scenario, result } = recordSeed(`${seed}`, STORM_MS);
     expect(result.failure).toBeNull();
     if (fits(scenario) && result.marks.includes('a node that was added to a world votes'))
       return { scenario, hash: result.hash };

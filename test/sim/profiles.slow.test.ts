@@ -1,11 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { drawProfiles, PROFILES } from '../../sim/database/world/profiles/all.ts';
+import { PROFILES } from '../../sim/database/world/profiles/all.ts';
 import { recordSeed, runScenario, runSeed } from '../../sim/database/world/run.ts';
 import { encodeScenario, parseScenario } from '../../sim/database/world/scenario.ts';
-import { SimRandom } from '../../sim/env/random.ts';
 import { IS_LONG } from '../long.ts';
-import { CI_SEEDS } from '../runner/plans.ts';
 
 /** The coverage marks that each profile exists to reach. Those that need many seeds are left to the long run's campaign. */
 const MARKS: Readonly<Record<string, readonly string[]>> = {
@@ -50,12 +48,8 @@ const REPLAYED = 'membership';
 
 /** One seed of it costs as much as a dozen other profiles. */
 const DEAR = 'flood';
-/** CI runs these with its seeds anyway. */
-const DRAWN = Array.from({ length: CI_SEEDS.count }, (_none, at) =>
-  drawProfiles(new SimRandom(`${CI_SEEDS.first + at}`)),
-).flat();
 
-describe.each(PROFILES.filter((one) => IS_LONG || (one.name !== DEAR && !DRAWN.includes(one))))(
+describe.each(PROFILES.filter((one) => IS_LONG || one.name !== DEAR))(
   'the profile $name',
   ({ name, stormMs }) => {
     let first: ReturnType<typeof recordSeed>;
@@ -86,10 +80,6 @@ describe.each(PROFILES.filter((one) => IS_LONG || (one.name !== DEAR && !DRAWN.i
       });
   },
 );
-
-it('a seed that names a retired profile is refused', () => {
-  expect(() => recordSeed('1/backup', 0)).toThrow('seed 1/backup: the profile backup is retired; there are');
-});
 
 it('a scenario with an unknown profile is refused', () => {
   const file = new URL('scenarios/reads_of_a_follower_ask_the_leader.json', import.meta.url);

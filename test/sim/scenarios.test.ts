@@ -79,7 +79,7 @@ describe('a saved scenario fails with its planted bug', () => {
 });
 
 describe('a scenario', () => {
-  const { scenario, result } = recordSeed('7', 4000, 'none');
+  const { scenario, result } = recordSeed('7', 4000);
 
   it('is unchanged by saving and parsing, and replays the run of its seed', () => {
     const read = parseScenario(encodeScenario(scenario));
@@ -131,7 +131,7 @@ describe('a scenario', () => {
         return error instanceof EnvelopeError && error.code === 'FORMAT';
       }
     };
-    const kinds = new Map(recordSeed('5', 4000, 'none').scenario.strokes.map((one) => [one.kind, one]));
+    const kinds = new Map(recordSeed('5', 4000).scenario.strokes.map((one) => [one.kind, one]));
     for (const fault of scenario.strokes) kinds.set(fault.kind, fault);
     for (const fault of ALL_FAULTS) kinds.set(fault.kind, fault);
     const { options } = scenario;

@@ -5,7 +5,7 @@ import { recordSeed } from '../../sim/database/world/run.ts';
 import { eventCount, type Scenario } from '../../sim/database/world/scenario.ts';
 import { shrinkScenario, withoutNode } from '../../sim/database/world/shrink.ts';
 
-const { scenario, result } = recordSeed('7', 3000, 'none');
+const { scenario, result } = recordSeed('7', 3000);
 
 /** A fake run that fails if the scenario contains the given cause. */
 function failingWhen(isCause: (scenario: Scenario) => boolean): (tried: Scenario) => RunResult {

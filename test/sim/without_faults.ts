@@ -4,7 +4,7 @@ import type { Scenario } from '../../sim/database/world/scenario.ts';
 
 /** The seed's requests on three plain nodes, for tests that add their own faults. */
 export function withoutFaults(seed: string, stormMs: number): Scenario {
-  const { scenario } = recordSeed(seed, stormMs, 'none');
+  const { scenario } = recordSeed(seed, stormMs);
   const { options } = scenario;
   return {
     ...scenario,

@@ -3,21 +3,16 @@ import { transformSync } from 'esbuild';
 import { describe, expect, it } from 'vitest';
 import { MUTANTS } from '../../sim/database/mutants/index.ts';
 import { runSeed } from '../../sim/database/world/run.ts';
-import { IS_LONG } from '../long.ts';
 
 const STORM_MS = 5000;
 
 describe('the simulated world', () => {
   it('runs a seed the same way twice, with and without tracing, and other seeds differently', () => {
     const hashes = new Set<string>();
-    for (const [seed, trials] of [
-      ['2', IS_LONG ? 'all' : 'none'],
-      ['3', 'none'],
-      ['any text is a seed', 'none'],
-    ] as const) {
+    for (const seed of ['2', '3', 'any text is a seed']) {
       let lines = 0;
-      const first = runSeed(seed, { stormMs: STORM_MS, trials });
-      expect(runSeed(seed, { stormMs: STORM_MS, trials, onLine: () => lines++ })).toEqual(first);
+      const first = runSeed(seed, { stormMs: STORM_MS });
+      expect(runSeed(seed, { stormMs: STORM_MS, onLine: () => lines++ })).toEqual(first);
       expect(first.failure).toBeNull();
       expect(Math.min(first.events, lines)).toBeGreaterThan(100);
       hashes.add(first.hash);

@@ -1,7 +1,7 @@
 /**
  * Draws the functions into which a reviewer, who has never read `sim`, writes bugs. Those measure the simulator without favouring
- * the places that it was improved for. Each function of the gated folders is equally likely, unless it is too short to hide a
- * bug or has had one before. The bugs of earlier draws are in `blind`.
+ * the places that it was improved for. Each line of a function that runs on the seams is equally likely, unless the function is too short
+ * to hide a bug or has had one before. The bugs of earlier draws are in `blind`.
  */
 
 import { readdirSync } from 'node:fs';
@@ -9,8 +9,7 @@ import { join } from 'node:path';
 import { readSource } from '../../cli/compile.ts';
 import { SimRandom } from '../../env/random.ts';
 import { ROOT } from '../../root.ts';
-import { sourcesIn } from '../explore/search/counting_program.ts';
-import { GATED_FOLDERS } from '../explore/search/reach.ts';
+import { seamSources } from '../seeds/seam_sources.ts';
 import { readMutants } from './find.ts';
 import { parseSource, walk } from './generated/syntax.ts';
 import { MUTANTS } from './index.ts';
@@ -29,12 +28,17 @@ export function blindBugs(): Mutant[] {
 /** Each as `file:first-last line`. */
 export function drawFunctions(count: number, draw: string): string[] {
   const earlier = blindBugs();
-  const all = GATED_FOLDERS.flatMap(sourcesIn).flatMap((file) => functionsIn(file, [...MUTANTS, ...earlier]));
+  const files = [...seamSources().values()].flat();
+  // A function appears once for each of its lines.
+  let lines = files.flatMap((file) => functionsIn(file, [...MUTANTS, ...earlier]));
   const random = new SimRandom(draw);
-  return Array.from(
-    { length: Math.min(count, all.length) },
-    () => all.splice(random.below(all.length), 1)[0],
-  ).sort();
+  const drawn: string[] = [];
+  while (drawn.length < count && lines.length > 0) {
+    const place = random.pick(lines);
+    drawn.push(place);
+    lines = lines.filter((other) => other !== place);
+  }
+  return drawn.sort();
 }
 
 /** A function inside another is a part of that one. */
@@ -48,7 +52,7 @@ function functionsIn(file: string, bugs: readonly Mutant[]): string[] {
     if (!type.includes('Function')) return true;
     const [first, last] = [start, end].map((offset) => text.slice(0, offset).split('\n').length);
     if (last - first + 1 >= LINES_MIN && !taken.some(([at, length]) => at < end && start < at + length))
-      found.push(`${file}:${first}-${last}`);
+      found.push(...Array<string>(last - first + 1).fill(`${file}:${first}-${last}`));
     return false;
   });
   return found;

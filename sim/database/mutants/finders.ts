@@ -1,33 +1,33 @@
 /**
- * The part of a seed that is known to find each planted bug. A hunt tries it first, which saves hours. A bug that is not listed,
+ * The part of a hunt that is known to find each planted bug. A hunt tries it first, which saves hours. A bug that is not listed,
  * or that its part misses, is hunted in all parts.
  */
 export const FINDERS: Readonly<Record<string, string>> = {
-  'backup trial': `
+  'backup-trial': `
     backup-at-applied-index backup-holds-for-ever backup-holds-no-tables backup-of-a-lagging-node
     backup-piece-unchecked backup-table-unsynced backup-trusts-sizes backup-without-flush
     restore-keeps-members`,
-  'catch-up profile': `
+  'catch-up': `
     log-ahead-of-the-snapshot`,
-  'collection-shards profile': `
+  'collection-shards': `
     round-forgets-its-lanes commit-reported-as-abort parent-serves-reads
     sleeps-on-a-restarted-leader read-across-ignores-locks round-touches-unlocked-keys
     unconfirmed-decision-forgotten repeat-without-its-lane own-lane-shared frozen-coordinator-awaited
     frozen-coordinator-keeps-locks commit-learned-beyond-match
     cut-overtaken replay-skips-fork replay-forks-unflushed oldest-kept-time-pruned`,
-  'collections profile': `
+  collections: `
     lost-batch-never-recalled adopted-writes-unjournaled message-before-its-writes messages-reversed
     remote-waiter-never-woken`,
-  'command trial': `
+  'command-trial': `
     handle-passes-draft handle-of-neighbour digest-depends-on-residency saved-node-changed
     append-forgets-its-expiry counted-only-where-asked counter-forgets-its-expiry damage-is-absence
     expiry-rounded-down failed-command-passed-over feed-passes-over-the-rest getex-only-prolongs guard-ignored
     json-array-closed later-than-never members-outlive-their-key msetnx-looks-at-the-first old-score-stays
     transaction-reads-the-past value-digest-without-tail`,
-  'copy trial': `
+  'copy-trial': `
     buffered-never-synced copied-table-not-synced copy-forgets-the-log copy-lets-go-of-the-log
     copy-told-before-its-name salvage-loses-value-silently`,
-  'core trial': `
+  'core-trial': `
     address-of-another another-terms-answer change-before-the-last-is-committed commit-beyond-match
     configuration-at-commit configuration-lost-with-restart configuration-not-rolled-back
     early-acknowledgement heartbeat-commit-uncapped joint-commit-by-one-half joint-election-by-one-half
@@ -39,39 +39,39 @@ export const FINDERS: Readonly<Record<string, string>> = {
     second-vote small-majority snapshot-keeps-wrong-suffix snapshot-without-configuration stale-log-vote
     superseded-is-refused transfer-never-given-up truncation-without-conflict unchecked-previous-entry
     unconfirmed-read unsynced-acknowledgement unsynced-own-copy`,
-  'damage trial': `
+  'damage-trial': `
     damaged-copy-counted damaged-identity-forgotten damaged-middle-cut discard-and-lead-on discard-never
     discard-on-one-word durable-survives-truncation entries-over-a-find fence-keeps-the-term fenced-candidate
     fenced-vote forgotten-for-never-had log-payload-unchecked mended-before-durable segment-name-not-synced
     suffix-behind-a-gap-believed`,
-  'dial trial': `
+  'dial-trial': `
     repeated-in-another-session repeated-under-another-number`,
-  'discovery trial': `
+  'discovery-trial': `
     founded-by-a-majority founded-despite-callers founder-by-address other-nodes-unasked shrunk-node-returns
     unfinished-restore-forgotten`,
-  'divergence trial': `
+  'divergence-trial': `
     odd-one-forgotten odd-state-shown`,
-  'driver-shards profile': `
+  'driver-shards': `
     lane-dropped-across-shards lanes-lost-in-split scan-past-a-lock session-commits-again`,
-  'drivers profile': `
+  drivers: `
     driver-forgets-lost-attempt driver-frees-lane-early driver-renews-session-in-doubt driver-renumbers-retry
     driver-restarts-scan driver-resumes-feed-at-now expired-session-settles-write lane-answer-ignored
     driver-wait-outside-its-lane`,
-  'embedded trial': `
+  'embedded-trial': `
     buffered-stays-in-the-process expired-counts-for-the-limit seek-leaves-the-range snapshot-expires-by-now`,
-  'install trial': `
+  'install-trial': `
     applied-while-installing chunk-border-twice feed-passes-over-a-snapshot snapshot-not-synced
     snapshot-replaced-before-its-entry snapshot-replaced-too-early`,
-  'log trial': `
+  'log-trial': `
     ahead-of-the-file failed-sync-ignored log-tail-not-cut replaced-from-the-first sync-covers-later-appends
     synced-again-alone tail-trusted-as-read`,
-  'lost-disk trial': `
+  'lost-disk-trial': `
     apply-before-durable identities-in-memory lost-disk-not-noticed timer-left unsynced-vote
     votes-made-beside-a-log`,
-  'membership profile': `
+  membership: `
     configuration-not-in-the-store earlier-ids-of-a-new-life leaving-members-unlisted newcomers-unheard
     no-links-to-new-members removal-told-while-joint`,
-  'one-node profile': `
+  'one-node': `
     follower-checkpoint-unsynced standby-shows-its-checkpoint standby-reads-past-its-moment
     standby-shows-half-a-transaction retired-group-commits changes-checkpoint-unconfirmed
     carried-writes-not-repeated expired-field-is-read relay-outside-its-lane proxy-drops-watches
@@ -84,14 +84,14 @@ export const FINDERS: Readonly<Record<string, string>> = {
     waiter-never-woken watch-of-the-first-key decided-twice
     base-anchored-early base-replay-begins-late part-taken-for-a-moment restore-aborts-decided
     restore-keeps-locks needed-log-pruned needed-piece-pruned young-piece-pruned`,
-  'paused-leader profile': `
+  'paused-leader': `
     another-window-compared old-leader-awaited`,
-  'proxy profile': `
+  proxy: `
     shards-overtake`,
-  'reads trial': `
+  'reads-trial': `
     heartbeat-for-a-proof minimum-revision-ignored proof-dated-by-its-answer proof-not-applied
     read-before-applied reads-of-a-run-without-those-before`,
-  'repair trial': `
+  'repair-trial': `
     block-border-skipped bloom-false-negative current-before-manifest
     current-not-synced deepest-level-first file-left-open half-covered-table-deleted hint-too-new
     iterator-old-memtable-first jump-over-later-writes manifest-edit-not-synced memtable-clue-ties mended-away
@@ -136,18 +136,18 @@ export const FINDERS: Readonly<Record<string, string>> = {
     chunks-pile-up heartbeats-behind-bulk long-entries-repeated pings-behind-bulk`,
   'scenes of vectors/vector_upkeep': `
     vector-centre-depends-on-timing vector-search-skips-backlog`,
-  'search profile': `
+  search: `
     search-alter-reads-nothing search-answers-amid-backlog search-backlog-lacks-last-key
     search-drop-leaves-records search-finds-keys-of-other-shard search-follows-one-key
     search-graph-keeps-old-vector search-index-survives-flush search-keeps-old-number search-keeps-old-vector
     search-length-only-grows search-stays-skipped`,
-  'shards profile': `
+  shards: `
     abandoned-intent-stays border-slot-in-both-halves decision-forgotten-early gone-client-takes-element
     members-left-by-a-split missed-split-stays-missing scan-misses-a-new-shard split-before-fork
     split-under-an-intent stale-map-trusted cut-overtaken-by-one resumed-with-an-old-cut`,
-  'steady time trial': `
+  'steady-time-trial': `
     time-jumps-with-the-clock time-waits-for-the-clock`,
-  'store trial': `
+  'store-trial': `
     undo-not-kept undo-of-own-write undo-hidden-while-suspended undo-lost-at-eviction
     resident-shows-suspended-entry resident-kept-while-suspended resident-changes-under-reader
     resident-changes-under-snapshot resident-changes-under-flush resident-evicted-unwritten
@@ -161,28 +161,28 @@ export const FINDERS: Readonly<Record<string, string>> = {
     obsolete-table-removed-early overlap-moves-down packed-block-too-long range-tombstone-hides-its-entry
     range-tombstone-lost-at-border value-collected-under-snapshot value-tables-joined-under-last-id
     value-versions-all-kept view-kept`,
-  'table-repair profile': `
+  'table-repair': `
     failed-entry-skipped mended-as-of-another-entry writes-behind-a-refused-one`,
-  'time trial': `
+  'time-trial': `
     carried-out-where-answered condition-ignored deleted-only-where-asked drop-forgotten-with-restart
     erase-clears-all-expiries expired-is-there expiry-by-own-clock feed-from-before-the-start
     feed-refused-at-the-oldest feed-without-deletes half-an-entry-digested persisted-anyway
     prune-takes-live-entries repetition-carried-out session-window-one-too-wide sweep-of-the-rewritten
     window-begun-in-its-middle read-ignores-changes read-ignores-deletes read-ignores-expiry`,
-  'two-regions profile': `
+  'two-regions': `
     fence-stays-open successor-tells-nobody repair-skips-deleted-keys standby-never-expires
     lag-from-the-end-of-a-cut lockout-ends-with-a-restart standby-keeps-its-first-users`,
-  'vectors profile': `
+  vectors: `
     vector-arena-never-released vector-checkpoint-of-old-generation vector-checkpoint-orphaned
     vector-checkpoint-unchecked vector-checkpoint-unsynced vector-checkpoint-while-building
     vector-failed-index-stays-down vector-failed-survey-not-repeated vector-flushed-key-found
     vector-graph-depends-on-threads vector-graph-depends-on-timing vector-index-behind-snapshot
     vector-overwritten-set-stays vector-range-not-erased vector-removed-element-found vector-search-keeps-pin
     vector-search-repeats-element vector-search-wrong-direction`,
-  'vote trial': `
+  'vote-trial': `
     directory-name-not-synced failed-vote-sync-ignored named-before-durable one-vote-copy-enough
     vote-never-synced votes-written-together`,
-  world: `
+  general: `
     compaction-beyond-tables damage-stops-a-node elections-outrun-slow-disks heartbeats-too-often
     hung-leader-stays new-files-not-metered other-disks-taken-for-fast sick-node-campaigns
     suspended-entry-is-digested`,

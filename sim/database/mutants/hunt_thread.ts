@@ -1,25 +1,18 @@
 /** A worker thread of a bug hunt or of the explorer, which is ended when a bug makes it hang or exhaust the memory. */
-import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import { THREAD_OPTIONS } from '../../cli/compile.ts';
+import { processorMs } from '../../cli/processor_time.ts';
 import type { HuntAnswer, HuntOrder } from './hunt_worker.ts';
 
-/** A part of a seed normally takes less than a second of processor time. After this much it counts as hung. */
+/** A seed normally takes about a second of processor time. After this much it counts as hung. */
 export const HANG_MS = 30_000;
 const USUAL_STORM_MS = 20_000;
 /** A planted bug may also exhaust the memory. */
 export const MEMORY_BYTES_MAX = 4 * 2 ** 30;
-/** If memory runs out, a part is blamed only if it has been running for at least this long. */
+/** If memory runs out, a run is blamed only if it has been running for at least this long. */
 const LONG_MS = 5000;
 const LOOK_MS = 1000;
 const THREAD_BYTES = 2 ** 30;
-
-/** A run is short, and takes thousands of functions a few times each. By V8's defaults, compiling them costs a third of a hunt. */
-const COMPILER_FLAGS = [
-  '--no-maglev-inlining',
-  '--invocation-count-for-turbofan=100000',
-  '--no-lazy-feedback-allocation',
-];
 
 /** They share the time and the memory of the process. */
 let busyThreads = 0;
@@ -32,13 +25,12 @@ export class HuntThread<Order = HuntOrder, Answer = HuntAnswer> {
   readonly #worker: Worker;
 
   constructor(program: string) {
-    for (const flag of COMPILER_FLAGS) setFlagsFromString(flag);
     this.#worker = new Worker(program, { ...THREAD_OPTIONS, eval: true });
   }
 
   /** @throws ThreadFailure */
   run(
-    order: Order & Partial<Pick<HuntOrder, 'seed' | 'stormMs' | 'shrinkSeconds'>>,
+    order: Order & Partial<Pick<HuntOrder, 'stormMs' | 'shrinkSeconds'>>,
     hangMs = HANG_MS,
   ): Promise<Answer> {
     let [lookedAtMs, runsMs] = [processorMs(), 0];
@@ -84,9 +76,4 @@ export class HuntThread<Order = HuntOrder, Answer = HuntAnswer> {
     this.#worker.on('error', () => {});
     this.#worker.terminate();
   }
-}
-
-export function processorMs(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1000;
 }

@@ -1,20 +1,17 @@
-/** The worker thread of a bug hunt. It runs parts of seeds with some bugs switched on, and shrinks failing worlds. */
+/** The worker thread of a bug hunt. It plays runs with some bugs switched on, and shrinks failing storms. */
 
 import { parentPort } from 'node:worker_threads';
-import { isShortPart, runShortPart, SCENES } from '../explore/hunt_parts.ts';
-import type { Scene, SceneFiles } from '../explore/scene_files.ts';
-import { runPart } from '../world/parts.ts';
+import type { SceneFiles } from '../explore/scene_files.ts';
 import { recordSeed } from '../world/run.ts';
 import { eventCount } from '../world/scenario.ts';
 import { shrinkScenario } from '../world/shrink.ts';
+import { playRun, type Run } from './hunt_parts.ts';
 
-export interface HuntOrder {
-  readonly seed: string;
+export interface HuntOrder extends Run {
   readonly stormMs: number;
   /** The numbers of the bugs to switch on, see `switches.ts`. */
   readonly bugs: readonly number[];
-  readonly part: string;
-  /** Null runs the part. A number shrinks the failing world for at most that many seconds. */
+  /** Null plays the run. A number shrinks the failing storm for at most that many seconds. */
   readonly shrinkSeconds: number | null;
 }
 
@@ -46,28 +43,13 @@ const { $bugs = new Uint8Array(), $entered = new Uint8Array() } = globalThis as 
 export function serveHunt(files: SceneFiles): void {
   const enteredAtLoad = takeEntered();
   parentPort?.on('message', async (order: HuntOrder) => {
-    const { seed, stormMs, bugs, shrinkSeconds } = order;
+    const { seed, part, stormMs, bugs, shrinkSeconds } = order;
     $bugs.fill(0);
     for (const bug of bugs) $bugs[bug] = 1;
-    const check = shrinkSeconds === null ? checkOf(order, files) : '';
-    const shrunk = shrinkSeconds === null ? null : await shrink(seed, stormMs, shrinkSeconds);
+    const check = shrinkSeconds === null ? playRun(order, stormMs, files) : '';
+    const shrunk = shrinkSeconds === null ? null : await shrink(`${seed}/${part}`, stormMs, shrinkSeconds);
     parentPort?.postMessage({ check, shrunk, entered: takeEntered(), enteredAtLoad } satisfies HuntAnswer);
   });
-}
-
-function checkOf({ seed, part, stormMs }: HuntOrder, files: SceneFiles): string {
-  if (part.startsWith(SCENES))
-    return files[part.slice(SCENES.length)].every((scene) => holds(scene, Number(seed))) ? '' : part;
-  if (!isShortPart(part)) return runPart(seed, part, stormMs);
-  const failure = runShortPart(seed, part)?.result.failure;
-  return failure ? `${failure.check} in ${part}` : '';
-}
-
-/** A hunt's first seed plays the scene's seeds of CI, and each later one as many more. */
-function holds({ seeds, play }: Scene, huntSeed: number): boolean {
-  for (let seed = (huntSeed - 1) * seeds + 1; seed <= huntSeed * seeds; seed++)
-    if (play(seed) !== null) return false;
-  return true;
 }
 
 function takeEntered(): number[] {
@@ -77,7 +59,7 @@ function takeEntered(): number[] {
 }
 
 async function shrink(seed: string, stormMs: number, seconds: number): Promise<Shrunk | null> {
-  const { result, scenario } = recordSeed(seed, stormMs, 'none');
+  const { result, scenario } = recordSeed(seed, stormMs);
   const until = performance.now() + seconds * 1000;
   const small = await shrinkScenario(scenario, {
     check: result.failure?.check ?? '',

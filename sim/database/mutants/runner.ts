@@ -2,62 +2,48 @@
  * Hunts planted bugs: runs seeds until one fails. All bugs of a hunt share one bundle (`switches.ts`) and its threads,
  * because a warm thread is several times as fast as a new one. No source file is changed.
  *
- * A hunt of many bugs first surveys each seed without a bug. Runs are deterministic, so a part of the seed that never enters
- * a bug's function cannot find it, and is skipped. The corpus and the scenes run first, and else the cheapest parts.
- *
- * Bugs that have survived a few parts mostly survive the next, so they run together (group testing). A group that fails is
- * halved, and a bug counts as found only when it fails alone. One bug may mask another, which can only lower the score.
+ * Most bugs survive most runs, so all are switched on together (group testing). A group that fails is halved, and a bug counts as
+ * found only when it fails alone, in a run that holds without it. One bug may mask another, which can only lower the score.
  */
 
 import { toError } from '../../../src/base/errors.ts';
 import { bundle, planting, readSource, type SourceChange } from '../../cli/compile.ts';
-import { partsWithShortOnes, SCENES, sceneParts } from '../explore/hunt_parts.ts';
+import { processorMs } from '../../cli/processor_time.ts';
 import { SCENES_FOLDER } from '../explore/scene_files.ts';
 import { plantIn } from '../model_check/planting.ts';
-import { GENERAL_WORLD, partsOf } from '../world/parts.ts';
-import { isTrialOrProfileFailure } from '../world/result.ts';
-import { HuntThread, processorMs, ThreadFailure } from './hunt_thread.ts';
+import { WORLDS } from '../seeds/worlds.ts';
+import { keptParts, plainSeeds, type Run, runsOfParts } from './hunt_parts.ts';
+import { HuntThread, ThreadFailure } from './hunt_thread.ts';
 import type { HuntAnswer, HuntOrder, Shrunk } from './hunt_worker.ts';
-import { runInParallel } from './in_parallel.ts';
 import type { Mutant } from './mutant.ts';
 import { hiddenMutants, insertBugSwitches, switchGlobals } from './switches.ts';
 
 const WORKER = `${SCENES_FOLDER}/workers/hunt.ts`;
-/** Roughly the share of bugs that fail in the second part that enters them. */
-const SECOND_PART_RISK = 0.1;
 /** Each set of bugs without switches needs a program and a thread of its own. Only so many wait for reuse. */
 const PLANTED_THREADS_MAX = 8;
-/** A survey costs one run of the seed, which fewer bugs would not earn back. */
-const SURVEYED_BUGS_MIN = 8;
 
 export interface HuntLimits {
   readonly seeds: number;
-  /** No new seed starts after this time of one job. Bugs that are hunted together pool their time. */
+  /** The processor time of the runs that each bug meets. A run that is repeated for a smaller group counts once. */
   readonly seconds: number;
   readonly stormMs: number;
-  /** `none` runs only each seed's general cluster simulation, without its profiles and component trials. */
-  readonly trials: 'all' | 'none';
-  /** Replays the corpus and the scenes with the first seed, and adds interrupted recoveries and new short scenarios to each. */
-  readonly hasShortScenarios?: boolean;
-  /** Ends after the parts that take `seconds` of processor time without a bug. So skipping those that miss a bug's function gains it no time. */
-  readonly isBlind?: boolean;
-  /** Runs only this part of each seed that has it, such as `core trial`. */
-  readonly part?: string;
-  /** Runs only the parts whose names contain this. */
-  readonly only?: string | undefined;
-  /** Time for shrinking the failing run. Null skips shrinking. */
+  /** These parts take turns. `seeds` are the plain seeds, and `all` has the corpus and the scenes before them. */
+  readonly parts: readonly string[] | 'seeds' | 'all';
+  /** Time for shrinking a failing storm. Null skips shrinking. */
   readonly shrinkSeconds: number | null;
 }
 
 export interface Hunt {
   readonly mutant: string;
   readonly found: boolean;
-  /** The number of seeds run, including the failing one. */
+  /** The last seed that ran. */
   readonly seeds: number;
+  /** As the limit counts them. */
   readonly seconds: number;
-  /** The check that failed. */
+  /** The check that failed, and the part in which it did. */
   readonly check: string;
-  /** The shrunk schedule. Null if shrinking was off, or if a trial failed, since trials have no schedule. */
+  readonly part: string;
+  /** The shrunk schedule. Null unless a storm has failed and shrinking is on. */
   readonly shrunk: Shrunk | null;
 }
 
@@ -69,17 +55,12 @@ interface Suspect {
   readonly mutant: Mutant;
   /** The number of its switch. Null if it is compiled into a program of its own instead. */
   bug: number | null;
-  partsSurvived: number;
 }
 
-type Failure = Pick<Hunt, 'check' | 'shrunk'> | MutantDoesNotRun;
+type Outcome = Pick<Hunt, 'check' | 'shrunk'> | MutantDoesNotRun;
 
-/** A part of a seed. `entered` is null if the seed was not surveyed. */
-interface Part {
-  readonly name: string;
-  readonly ms: number;
-  readonly entered: ReadonlySet<number> | null;
-}
+/** A run fails without any bug. */
+class FalseAlarm extends Error {}
 
 /** @throws MutantDoesNotRun */
 export async function huntMutant(mutant: Mutant, limits: HuntLimits): Promise<Hunt> {
@@ -92,14 +73,14 @@ export async function huntMutant(mutant: Mutant, limits: HuntLimits): Promise<Hu
 }
 
 export class Hunter {
+  /** The runs that have failed without a bug. They count for none. */
+  readonly failedRuns = new Set<string>();
   readonly #mutants: readonly Mutant[];
   /** The number of the switch of each mutant that has one, by name. */
   readonly #numbers: Map<string, number>;
   #bundled: Promise<string> | null = null;
   /** `planted` names the bugs that are compiled into the thread's program. It is '' for the program with switches. */
   readonly #idle: { planted: string; thread: HuntThread }[] = [];
-  /** By seed and length of the storm. */
-  readonly #surveys = new Map<string, Promise<Part[]>>();
 
   /** @param mutants All bugs that will be hunted. */
   constructor(mutants: readonly Mutant[]) {
@@ -125,37 +106,28 @@ export class Hunter {
     limits: HuntLimits & { readonly jobs: number; readonly signal?: AbortSignal },
     onEnd: (mutant: Mutant, end: Hunt | MutantDoesNotRun) => void,
   ): Promise<void> {
-    const startedAt = performance.now();
-    const seconds = (): number => (performance.now() - startedAt) / 1000;
     await this.#program();
     const left = new Set(this.#suspects(mutants));
-    let blindMs = limits.isBlind ? 1000 * limits.seconds : Number.POSITIVE_INFINITY;
-    for (let seed = 1; left.size > 0; seed++) {
-      const end = (suspect: Suspect, failure: Failure): void => {
-        if (!left.delete(suspect)) return;
-        const { mutant } = suspect;
-        const hunt = { mutant: mutant.name, seeds: seed, seconds: seconds() };
-        onEnd(mutant, 'check' in failure ? { ...hunt, ...failure, found: failure.check !== '' } : failure);
-        if (limits.signal?.aborted) left.clear();
-      };
-      await runInParallel(await this.#partsOf(seed, limits), limits.jobs, async (part) => {
-        blindMs -= part.ms;
-        if (blindMs < 0) return;
-        const groups = groupsOf(
-          [...left].filter(({ bug }) => bug === null || part.entered?.has(bug) !== false),
-        );
-        for (let group = groups.pop(); group !== undefined; group = groups.pop()) {
-          group = group.filter((suspect) => left.has(suspect));
-          const failure = group.length === 0 ? null : await this.#try(group, seed, part, limits);
-          if (failure === null) for (const suspect of group) suspect.partsSurvived++;
-          else if (group.length === 1) end(group[0], failure);
-          else groups.push(group.splice(group.length >> 1), group);
-        }
-      });
-      const isLate = limits.isBlind ? blindMs < 0 : seconds() * limits.jobs > limits.seconds * left.size;
-      if (seed >= limits.seeds || isLate)
-        for (const suspect of [...left]) end(suspect, { check: '', shrunk: null });
-    }
+    const runs = runsOf(limits);
+    let [spentMs, last]: [number, Run] = [0, { part: '', seed: 0 }];
+    const end = (suspect: Suspect, { part, seed }: Run, outcome: Outcome): void => {
+      if (!left.delete(suspect)) return;
+      const { mutant } = suspect;
+      const hunt = { mutant: mutant.name, seeds: seed, part, seconds: spentMs / 1000 };
+      onEnd(mutant, 'check' in outcome ? { ...hunt, ...outcome, found: outcome.check !== '' } : outcome);
+      if (limits.signal?.aborted) left.clear();
+    };
+    const work = async (): Promise<void> => {
+      while (left.size > 0 && spentMs < 1000 * limits.seconds) {
+        const { value: run, done } = runs.next();
+        if (done || run.seed > limits.seeds) return;
+        last = run;
+        const ms = await this.#huntIn(run, left, limits, (suspect, outcome) => end(suspect, run, outcome));
+        spentMs += ms / limits.jobs;
+      }
+    };
+    await Promise.all(Array.from({ length: limits.jobs }, work));
+    for (const suspect of left) end(suspect, { ...last, part: '' }, { check: '', shrunk: null });
   }
 
   end(): void {
@@ -167,7 +139,6 @@ export class Hunter {
     return mutants.map((mutant) => ({
       mutant,
       bug: hidden.includes(mutant) ? null : (this.#numbers.get(mutant.name) ?? null),
-      partsSurvived: 0,
     }));
   }
 
@@ -187,80 +158,83 @@ export class Hunter {
     };
   }
 
-  /** Runs one part of a seed with these bugs. Returns null if it holds. */
-  async #try(group: Suspect[], seed: number, part: Part, limits: HuntLimits): Promise<Failure | null> {
+  /** Returns the processor time of the first group that has held, or else of the first. */
+  async #huntIn(
+    run: Run,
+    left: ReadonlySet<Suspect>,
+    limits: HuntLimits,
+    onFound: (suspect: Suspect, outcome: Outcome) => void,
+  ): Promise<number> {
+    const { planted = [], switched = [] } = Object.groupBy(left, ({ bug }) =>
+      bug === null ? 'planted' : 'switched',
+    );
+    const groups = [planted, switched];
+    let firstMs: number | undefined;
+    let heldMs: number | undefined;
+    try {
+      for (let next = groups.pop(); next !== undefined; next = groups.pop()) {
+        const group = next.filter((suspect) => left.has(suspect));
+        if (group.length === 0) continue;
+        const startMs = processorMs();
+        const { outcome, involved } = await this.#try(group, run, limits);
+        firstMs ??= processorMs() - startMs;
+        if (outcome === null) heldMs ??= processorMs() - startMs;
+        else if (group.length === 1) onFound(group[0], outcome);
+        else groups.push(...halvesOf(group, involved));
+      }
+    } catch (error) {
+      if (!(error instanceof FalseAlarm)) throw error;
+      this.failedRuns.add(error.message);
+    }
+    return heldMs ?? firstMs ?? 0;
+  }
+
+  /**
+   * Plays the run with these bugs. The outcome is null if it holds. `involved` are those whose function it has entered.
+   * @throws FalseAlarm
+   */
+  async #try(
+    group: readonly Suspect[],
+    run: Run,
+    limits: HuntLimits,
+  ): Promise<{ outcome: Outcome | null; involved: readonly Suspect[] }> {
+    const { stormMs, shrinkSeconds } = limits;
     const bugs = group.flatMap(({ bug }) => bug ?? []);
     const planted = bugs.length === group.length ? [] : group.map(({ mutant }) => mutant);
-    const order = orderOf(seed, part.name, planted.length === 0 ? bugs : [], limits);
+    const order: HuntOrder = { ...run, stormMs, bugs: planted.length === 0 ? bugs : [], shrinkSeconds: null };
+    let answer: HuntAnswer;
     try {
-      const outcome = await this.#inThread(planted, async (thread) => {
-        const answer = await run(thread, order);
-        const { check } = answer;
-        if (order.bugs.length === 1 && !(await isSwitchTrue(thread, order, part, answer)))
-          return 'needs planting';
-        if (check === '') return null;
-        return { check, shrunk: group.length === 1 ? await shrink(thread, order, check, limits) : null };
-      });
-      if (outcome !== 'needs planting') return outcome;
+      answer = await this.#inThread(planted, (thread) => play(thread, order));
     } catch (error) {
-      const why = toError(error).message;
-      return new MutantDoesNotRun(`the mutant ${group[0].mutant.name} does not run: ${why}`, {
-        cause: error,
-      });
+      const why = `the mutant ${group[0].mutant.name} does not run: ${toError(error).message}`;
+      return { outcome: new MutantDoesNotRun(why, { cause: error }), involved: group };
     }
-    group[0].bug = null;
-    return await this.#try(group, seed, part, limits);
+    const { check, entered, enteredAtLoad } = answer;
+    const involved = group.filter(({ bug }) => bug === null || entered.includes(bug));
+    // Such a function has run before its switch was on, and the program may have kept its result.
+    if (check === '')
+      for (const suspect of group) if (enteredAtLoad.includes(suspect.bug ?? 0)) suspect.bug = null;
+    if (check === '') return { outcome: null, involved };
+    if (group.length > 1) return { outcome: { check, shrunk: null }, involved };
+    if (!(await this.#holdsWithoutBugs(order))) return this.#try(group, run, limits);
+    const mayShrink =
+      shrinkSeconds !== null && WORLDS.get(run.part)?.kind === 'storm' && entered.length + planted.length > 0;
+    const small = mayShrink
+      ? await this.#inThread(planted, (thread) => play(thread, { ...order, shrinkSeconds }))
+      : null;
+    return { outcome: { check, shrunk: small?.shrunk ?? null }, involved };
   }
 
-  async #partsOf(seed: number, limits: HuntLimits): Promise<Part[]> {
-    const all =
-      limits.trials === 'none'
-        ? [GENERAL_WORLD]
-        : limits.hasShortScenarios
-          ? partsWithShortOnes(seed)
-          : partsOf(String(seed));
-    // Scenes are dear, so they come once unless they are asked for. A blind hunt measures the simulator, so it has none.
-    const hasScenes =
-      limits.trials === 'all' &&
-      limits.hasShortScenarios &&
-      !limits.isBlind &&
-      (seed === 1 || (limits.part ?? limits.only) !== undefined);
-    const names = [...all, ...(hasScenes ? sceneParts() : [])].filter((name) =>
-      name.includes(limits.only ?? ''),
-    );
-    if (limits.part !== undefined || (this.#mutants.length < SURVEYED_BUGS_MIN && !limits.isBlind))
-      return names
-        .filter((name) => name === (limits.part ?? name))
-        .map((name) => ({ name, ms: 0, entered: null }));
-    const key = `${seed} ${limits.stormMs} ${limits.trials} ${limits.hasShortScenarios} ${limits.only} ${limits.isBlind && limits.seconds}`;
-    const survey = this.#surveys.get(key) ?? this.#survey(seed, names, limits);
-    this.#surveys.set(key, survey);
-    return await survey;
-  }
-
-  async #survey(seed: number, names: readonly string[], limits: HuntLimits): Promise<Part[]> {
-    const parts: Part[] = [];
-    for (const name of names) {
-      const order = orderOf(seed, name, [], limits);
-      const startedAt = processorMs();
-      let answer = await this.#inThread([], (thread) => runOrEnd(thread, order));
-      if (answer.check !== '') {
-        // Only a new thread proves that no earlier bug is to blame.
-        this.end();
-        answer = await this.#inThread([], (thread) => runOrEnd(thread, order));
-      }
-      if (answer.check !== '') throw new Error(`seed ${seed} fails without a planted bug: ${answer.check}`);
-      const entered = new Set([...answer.entered, ...answer.enteredAtLoad]);
-      parts.push({ name, ms: processorMs() - startedAt, entered });
-      if (limits.isBlind && parts.reduce((sum, { ms }) => sum + ms, 0) > 1000 * limits.seconds) break;
-    }
-    // Only the general world can be shrunk, so it gets the first chance then.
-    if (limits.shrinkSeconds !== null) return parts;
-    // The hunt of an unknown bug cannot know which parts are cheap.
-    if (limits.isBlind) return parts;
-    // The corpus and the scenes reach the most for their time.
-    const isKept = ({ name }: Part): number => Number(name.startsWith('corpus') || name.startsWith(SCENES));
-    return parts.sort((a, b) => isKept(b) - isKept(a) || a.ms - b.ms);
+  /** False if an earlier bug has left the thread in a bad state. All threads are then new. @throws FalseAlarm */
+  async #holdsWithoutBugs(order: HuntOrder): Promise<boolean> {
+    const checkOf = async () =>
+      (await this.#inThread([], (thread) => play(thread, { ...order, bugs: [] }))).check;
+    if ((await checkOf()) === '') return true;
+    this.end();
+    const check = await checkOf();
+    if (check !== '')
+      throw new FalseAlarm(`${order.seed}/${order.part} fails without a planted bug: ${check}`);
+    return false;
   }
 
   /** Lends an idle thread, or a new one. Without planted bugs it runs the program with switches. */
@@ -306,67 +280,28 @@ function inFile(mutants: readonly Mutant[], path: string): Mutant[] {
   return mutants.filter(({ file }) => file === path);
 }
 
-/**
- * Fills each group until one of its bugs can be expected to fail. A bug's first part runs alone, to test its switch. Bugs without a
- * switch share one program.
- */
-function groupsOf(suspects: readonly Suspect[]): Suspect[][] {
-  const groups = [suspects.filter(({ bug }) => bug === null)];
-  let risk = 1;
-  for (const suspect of suspects.toSorted((a, b) => a.partsSurvived - b.partsSurvived)) {
-    if (suspect.bug === null) continue;
-    if (risk >= 1) {
-      groups.push([]);
-      risk = 0;
-    }
-    groups[groups.length - 1].push(suspect);
-    risk += suspect.partsSurvived === 0 ? 1 : SECOND_PART_RISK / suspect.partsSurvived;
-  }
-  return groups;
+function* runsOf({ parts }: HuntLimits): Generator<Run> {
+  if (typeof parts !== 'string') return yield* runsOfParts(parts);
+  if (parts === 'all') for (const part of keptParts()) yield { part, seed: 1 };
+  yield* plainSeeds();
 }
 
-/**
- * Whether the answer is the same as if the bug were in the source. It may not be if the bug's function ran before the switch
- * was on, so that the program kept the right result, or if an earlier bug left the thread in a bad state.
- */
-async function isSwitchTrue(
-  thread: HuntThread,
-  order: HuntOrder,
-  part: Part,
-  answer: HuntAnswer,
-): Promise<boolean> {
-  if (answer.check !== '')
-    return thread.hasEnded || (await runOrEnd(thread, { ...order, bugs: [] })).check === '';
-  const [bug] = order.bugs;
-  return !answer.enteredAtLoad.includes(bug) && (part.entered === null || answer.entered.includes(bug));
-}
-
-function orderOf(seed: number, part: string, bugs: readonly number[], { stormMs }: HuntLimits): HuntOrder {
-  return { seed: String(seed), stormMs, bugs, part, shrinkSeconds: null };
+/** The last is tried first. The bugs that the failing run has not entered stay together, since it has ended early. */
+function halvesOf(group: readonly Suspect[], involved: readonly Suspect[]): Suspect[][] {
+  const [suspects, others] =
+    involved.length === 0 ? [group, []] : [involved, group.filter((one) => !involved.includes(one))];
+  const half = suspects.length >> 1;
+  return half === 0
+    ? [others, [...suspects]]
+    : [[...suspects.slice(half), ...others], suspects.slice(0, half)];
 }
 
 /** A hang or a lack of memory is reported like a failed check. */
-async function run(thread: HuntThread, order: HuntOrder): Promise<HuntAnswer> {
+async function play(thread: HuntThread, order: HuntOrder): Promise<HuntAnswer> {
   try {
     return await thread.run(order);
   } catch (error) {
     if (!(error instanceof ThreadFailure)) throw error;
     return { check: error.message, shrunk: null, entered: [], enteredAtLoad: [] };
   }
-}
-
-async function runOrEnd(thread: HuntThread, order: HuntOrder): Promise<HuntAnswer> {
-  const answer = await run(thread, order);
-  if (answer.check !== '') thread.end();
-  return answer;
-}
-
-async function shrink(
-  thread: HuntThread,
-  order: HuntOrder,
-  check: string,
-  { shrinkSeconds }: HuntLimits,
-): Promise<Shrunk | null> {
-  if (shrinkSeconds === null || thread.hasEnded || isTrialOrProfileFailure({ check })) return null;
-  return (await run(thread, { ...order, shrinkSeconds })).shrunk;
 }

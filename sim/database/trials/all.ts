@@ -1,8 +1,5 @@
-/** The trials that a seed runs in addition to its world. */
+/** The list of trials. */
 
-import { toError } from '../../../src/base/errors.ts';
-import { setRareProbe } from '../../../src/base/rare.ts';
-import type { SimRandom } from '../../env/random.ts';
 import { tryDialling } from './client/dial_trial.ts';
 import { tryBackups } from './cluster/backup_trial.ts';
 import { tryDiscovery } from './cluster/discovery_trial.ts';
@@ -20,7 +17,7 @@ import { tryLog } from './storage/log_trial.ts';
 import { trySteadyTime } from './storage/steady_trial.ts';
 import { tryRepairs, tryStore } from './storage/store_trial.ts';
 import { tryVotes } from './storage/vote_trial.ts';
-import type { Mark, Trial } from './trial.ts';
+import type { Trial } from './trial.ts';
 
 export const TRIALS: readonly Trial[] = [
   { name: 'steady time trial', run: trySteadyTime },
@@ -43,24 +40,3 @@ export const TRIALS: readonly Trial[] = [
   { name: 'discovery trial', run: tryDiscovery },
   { name: 'backup trial', run: tryBackups },
 ];
-
-/** Runs the trials in order and returns the first failure, or null. */
-export function runTrials(
-  random: SimRandom,
-  mark: Mark,
-  trials = TRIALS,
-): { readonly name: string; readonly problem: string } | null {
-  for (const { name, run } of trials) {
-    setRareProbe({ sometimes: mark, maybe: () => false });
-    try {
-      const problem = run(random.fork(name), mark);
-      if (problem !== null) return { name, problem };
-    } catch (error) {
-      // An exception fails this seed, not the whole campaign.
-      return { name, problem: toError(error).stack ?? String(error) };
-    } finally {
-      setRareProbe(null);
-    }
-  }
-  return null;
-}

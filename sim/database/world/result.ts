@@ -27,7 +27,7 @@ export interface RunResult {
   /** 1 if too many machines were damaged and the cluster did not recover; else 0. */
   readonly waited: number;
   readonly hash: string;
-  /** For the run's world and each of its profiles, the features that it has combined. */
+  /** The features that the run's storm has combined. */
   readonly features?: readonly (readonly string[])[];
   /** Only for a user's lab. The timeline of faults and operations is empty unless the run failed. */
   readonly lab?: { readonly successes: number; readonly timeline: string };
@@ -38,15 +38,8 @@ export interface Failure {
   readonly message: string;
 }
 
-/** True if a trial or a profile failed, so the general world's scenario does not show the failure. */
-export function isTrialOrProfileFailure(failure: Pick<Failure, 'check'>): boolean {
-  return failure.check.endsWith(' trial') || failure.check.endsWith(' profile');
-}
-
 export interface RunOptions {
   readonly stormMs: number;
-  /** `none` skips the seed's profiles and trials. Default: `all`. */
-  readonly trials?: 'all' | 'none';
   /** One line per traced event. */
   readonly onLine?: (line: string) => void;
 }

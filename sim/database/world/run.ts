@@ -1,12 +1,11 @@
-/** Runs a seed or a scenario: the storm, the later phases (`phases.ts`), and then the seed's profiles and trials. */
-import { runTrials } from '../trials/all.ts';
+/** Runs a storm from its seed or its scenario, and then the later phases (`phases.ts`). */
 import { startAudit } from './audit/profiles.ts';
 import { checkIdleActivity } from './checks/rest.ts';
 import type { FaultAction } from './faults/faults.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { featuresOf } from './features.ts';
 import { hasSwitch } from './options.ts';
-import { drawProfiles, PROFILES } from './profiles/all.ts';
+import { PROFILES } from './profiles/all.ts';
 import type { Profile } from './profiles/profile.ts';
 import type { RunOptions, RunResult } from './result.ts';
 import type { Scenario } from './scenario.ts';
@@ -14,10 +13,11 @@ import { World } from './world.ts';
 
 const US_PER_MS = 1000;
 
+/** @param seed One that names no profile runs the general storm. */
 export function runSeed(seed: string, options: RunOptions): RunResult {
   const world = new World(seed, null, options.onLine ?? null);
   world.isRecorded = false;
-  return runWorld(world, options.stormMs, options.trials);
+  return runWorld(world, options.stormMs);
 }
 
 /** Plays a scenario. */
@@ -29,19 +29,17 @@ export function runScenario(scenario: Scenario, onLine: ((line: string) => void)
 export function recordSeed(
   seed: string,
   stormMs: number,
-  trials: RunOptions['trials'] = 'all',
 ): { readonly result: RunResult; readonly scenario: Scenario } {
   const world = new World(seed, null, null);
-  const result = runWorld(world, stormMs, trials);
+  const result = runWorld(world, stormMs);
   return { result, scenario: world.scenario(stormMs) };
 }
 
 /** @param stormMs Ignored for profiles and scenarios, which have their own length. */
-export function runWorld(world: World, stormMs: number, trials: RunOptions['trials'] = 'all'): RunResult {
+export function runWorld(world: World, stormMs: number): RunResult {
   const profile = PROFILES.find(({ name }) => name === world.options.profile);
   world.stormMs = world.script?.stormMs ?? profile?.stormMs ?? stormMs;
   world.enter(() => runPhases(world, profile));
-  if (trials === 'all' && world.script === null && profile === undefined) runExtras(world);
   return world.result();
 }
 
@@ -66,28 +64,6 @@ function runPhases(world: World, profile: Profile | undefined): void {
   if (!world.failed && profile === undefined && world.phases.mustServe) checkIdleActivity(world);
   if (!world.failed) world.phases.shutDown();
   if (!world.failed) world.phases.checkFiles();
-}
-
-/** Runs the seed's profiles and trials, until one fails. */
-function runExtras(world: World): void {
-  const mark = (name: string): void => {
-    world.marks.add(name);
-  };
-  for (const { name, stormMs } of drawProfiles(world.random)) {
-    if (world.failed) return;
-    const seed = `${world.seed}/${name}`;
-    const { failure, marks, operations, features = [] } = runSeed(seed, { stormMs });
-    world.otherOperations += operations;
-    world.features.push(...features);
-    marks.forEach(mark);
-    if (failure === null) continue;
-    world.fail(
-      `${name} profile`,
-      `${failure.check}: ${failure.message}\nto replay, draw or shrink it, use the seed ${seed}`,
-    );
-  }
-  const failure = world.failed ? null : runTrials(world.random, mark);
-  if (failure !== null) world.fail(failure.name, failure.problem);
 }
 
 function storm(world: World, stormMs: number): void {

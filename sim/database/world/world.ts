@@ -90,7 +90,7 @@ export class World implements WorldState {
   };
   isStorm = true;
   stormMs = 0;
-  /** The operations that the oracle and the seed's profiles have checked. */
+  /** The operations that the oracle and the profile's own clients have checked. */
   otherOperations = 0;
   readonly features: (readonly string[])[] = [];
   #failure: Failure | null = null;

@@ -1,6 +1,6 @@
 /**
  * Stands in for what the page imports but never calls: Lua's sandbox and its files, the drivers' frontend, and the simulator's
- * profiles, trials and model of the commands, which would double its size.
+ * profiles and model of the commands, which would double its size.
  */
 
 export function unavailable(): never {
@@ -18,9 +18,7 @@ export {
   unavailable as createRequire,
   unavailable as describeRequest,
   unavailable as dirname,
-  unavailable as drawProfiles,
   unavailable as profileOfSeed,
   unavailable as readFileSync,
-  unavailable as runTrials,
   unavailable as startAudit,
 };

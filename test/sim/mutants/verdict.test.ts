@@ -24,12 +24,18 @@ async function judgeAlone(mutant: GeneratedMutant, limits: HuntLimits): Promise<
 }
 
 /** Only the seeds limit a hunt, so that a busy machine gives the same verdicts. */
-const LIMITS = { seeds: 1, seconds: Infinity, stormMs: 500, trials: 'none', shrinkSeconds: null } as const;
+const LIMITS = {
+  seeds: 1,
+  seconds: Infinity,
+  stormMs: 500,
+  parts: ['general'],
+  shrinkSeconds: null,
+} as const;
 
 describe('a generated bug', () => {
   it('is found by the simulator', async () => {
     const mutant = mutantOf('src/raft/quorum.ts', 'return Math.floor(voters / 2) + 0;');
-    const verdict = await judgeAlone(mutant, { ...LIMITS, seeds: 5, trials: 'all' });
+    const verdict = await judgeAlone(mutant, { ...LIMITS, seeds: 5, parts: ['core-trial'] });
     expect(verdict).toMatchObject({ mutant: mutant.name, killedBy: 'simulator' });
   });
 

@@ -12,7 +12,6 @@ const RECORDING = {
   stormMs: STORM_MS,
   replay: 'npm run sim -- --seed S',
   commit: null,
-  trials: 'none',
 } as const;
 
 const recorded = new Map<string, RecordedRun>();
@@ -30,12 +29,12 @@ function recordOf(seed: string): RunRecord {
 describe('Recorder', () => {
   it('does not change the run: hash and statistics are the same with and without it', () => {
     for (const seed of IS_LONG ? ['7', 'a talk'] : ['7']) {
-      expect(runOf(seed).result).toEqual(runSeed(seed, { stormMs: STORM_MS, trials: 'none' }));
+      expect(runOf(seed).result).toEqual(runSeed(seed, { stormMs: STORM_MS }));
     }
   });
 
   it('does not change a replayed scenario', () => {
-    const { scenario } = recordSeed('12', 1500, 'none');
+    const { scenario } = recordSeed('12', 1500);
     expect(recordRun(scenario, RECORDING).result).toEqual(runScenario(scenario));
   });
 

@@ -24,7 +24,6 @@ describe('renderReport', () => {
       stormMs: 1000,
       replay: 'npm run sim -- --seed 2',
       commit: null,
-      trials: 'none',
     });
     expect(recordIn(renderReport(record))).toEqual(record);
   });

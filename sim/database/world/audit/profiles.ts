@@ -22,7 +22,7 @@ import { startUpgrade } from './upgrade.ts';
 import { VectorIndexes } from './vector_indexes.ts';
 import { AuditedWorkload } from './workload.ts';
 
-interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
+interface Weights extends Pick<Profile, 'name' | 'stormMs'> {
   readonly nodes: readonly number[];
   readonly clients: number;
   readonly splitPermille: number;
@@ -36,6 +36,8 @@ interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
   readonly leanPermille: number;
   readonly subjects?: readonly string[];
   readonly hasTwoRegions?: true;
+  /** These options take the place of drawn ones. */
+  readonly own?: (random: SimRandom) => Partial<AuditOptions>;
 }
 
 const USUAL = {
@@ -49,18 +51,28 @@ const USUAL = {
   leanPermille: 750,
 };
 const DRIVEN = { stormMs: 4000, clients: 2, driversPermille: 1000, driverCollectionsPermille: 600 };
+/** The cluster is small and lean, which leaves the time to those who follow it. */
+const FOLLOWED = {
+  ...USUAL,
+  stormMs: 3000,
+  nodes: [1, 1, 3],
+  clients: 3,
+  splitPermille: 600,
+  driversPermille: 100,
+  proxyPermille: 0,
+  leanPermille: 900,
+};
 const WEIGHTS: readonly Weights[] = [
-  { ...USUAL, name: 'one-node', permille: 1000, stormMs: 3000, nodes: [1], splitPermille: 600 },
-  { ...USUAL, name: 'collections', permille: 350, stormMs: 4000, splitPermille: 0 },
-  { ...USUAL, name: 'collection-shards', permille: 600, stormMs: 4000 },
-  { ...USUAL, ...DRIVEN, name: 'driver-shards', permille: 300 },
-  { ...USUAL, name: 'proxy', permille: 200, stormMs: 4000, splitPermille: 500, proxyPermille: 1000 },
-  { ...USUAL, name: 'shards', permille: 150, stormMs: 8000, nodes: [3, 4, 4, 5, 7], harshPermille: 300 },
-  { ...USUAL, ...DRIVEN, name: 'drivers', permille: 250, splitPermille: 0, harshPermille: 200 },
+  { ...USUAL, name: 'one-node', stormMs: 3000, nodes: [1], splitPermille: 600 },
+  { ...USUAL, name: 'collections', stormMs: 4000, splitPermille: 0 },
+  { ...USUAL, name: 'collection-shards', stormMs: 4000 },
+  { ...USUAL, ...DRIVEN, name: 'driver-shards' },
+  { ...USUAL, name: 'proxy', stormMs: 4000, splitPermille: 500, proxyPermille: 1000 },
+  { ...USUAL, name: 'shards', stormMs: 8000, nodes: [3, 4, 4, 5, 7], harshPermille: 300 },
+  { ...USUAL, ...DRIVEN, name: 'drivers', splitPermille: 0, harshPermille: 200 },
   {
     ...USUAL,
     name: 'vectors',
-    permille: 250,
     stormMs: 2000,
     nodes: [3],
     splitPermille: 200,
@@ -70,7 +82,6 @@ const WEIGHTS: readonly Weights[] = [
   {
     ...USUAL,
     name: 'search',
-    permille: 250,
     stormMs: 2000,
     nodes: [1, 3, 3],
     splitPermille: 500,
@@ -79,16 +90,28 @@ const WEIGHTS: readonly Weights[] = [
   {
     ...USUAL,
     name: 'sketches',
-    permille: 150,
     stormMs: 2000,
     nodes: [1, 3, 3],
     splitPermille: 600,
-    subjects: ['bloom', 'cuckoo', 'count-min', 'top-k', 't-digest', 'series', 'keys', 'scans'],
+    subjects: ['bloom', 'cuckoo', 'count-min', 'top-k', 't-digest', 'keys', 'scans'],
+  },
+  {
+    ...USUAL,
+    name: 'series',
+    stormMs: 2000,
+    nodes: [1, 3, 3],
+    splitPermille: 600,
+    subjects: ['series', 'keys', 'scans'],
+  },
+  { ...FOLLOWED, name: 'history', own: () => ({ hasHistory: true, hasFollowers: false }) },
+  {
+    ...FOLLOWED,
+    name: 'followers',
+    own: (random) => ({ hasHistory: random.chance(400), hasFollowers: true }),
   },
   {
     ...USUAL,
     name: 'two-regions',
-    permille: 300,
     stormMs: 7000,
     nodes: [1, 3, 3],
     clients: 3,
@@ -126,7 +149,6 @@ const REGIONS_REQUEST_MS = 30;
 
 export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
   name: weights.name,
-  permille: weights.permille,
   stormMs: weights.stormMs,
   options: (general, random) => optionsOf(weights, general, random),
   // A scenario from before the oracle has no `audit`, and does not list its requests.
@@ -174,6 +196,7 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
     ...(hasCollections && { hasDriverCollections: true }),
     ...(hasScripts && { hasRepeatedScripts: true }),
     hasFollowers: random.fork('followers').chance(followersPermille(audit)),
+    ...weights.own?.(random.fork('own')),
   };
 }
 

@@ -19,7 +19,6 @@ const LAG_ENTRIES_MAX = 10;
 
 export const CATCH_UP: Profile = {
   name: 'catch-up',
-  permille: 150,
   stormMs: BOOT_AT_MS + CATCH_UP_MS + 100,
   options(general, random) {
     const quiet = quietWorld(general);

@@ -34,7 +34,6 @@ const NO_REPAIRS = {
 
 export const FLOOD: Profile = {
   name: 'flood',
-  permille: 80,
   stormMs: STORM_MS,
   options: (general, random) => ({
     ...quietWorld(general),

@@ -3,7 +3,6 @@ import { type Profile, quietWorld } from './profile.ts';
 
 export const MEMBERSHIP: Profile = {
   name: 'membership',
-  permille: 200,
   stormMs: 4000,
   options(general, random) {
     const quiet = quietWorld(general);

@@ -20,7 +20,6 @@ const ANSWER_MS = 6 * TIMING.electionTimeoutMs + 300;
 
 export const PAUSED_LEADER: Profile = {
   name: 'paused-leader',
-  permille: 200,
   stormMs: 5000,
   // The request timeouts in `PLAIN_TUNING` are far longer than `ANSWER_MS`, so they cannot be what ends a wait.
   options: (general, random) => ({

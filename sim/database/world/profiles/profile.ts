@@ -12,10 +12,8 @@ import {
 import type { WorldState } from '../state.ts';
 
 export interface Profile {
-  /** The seed `7/name` runs this profile alone. */
+  /** The seed `7/name` runs this profile. */
   readonly name: string;
-  /** The share of seeds that run it. */
-  readonly permille: number;
   readonly stormMs: number;
   /** @param general The options that the seed would give a general world. */
   options(general: WorldOptions, random: SimRandom): WorldOptions;

@@ -7,7 +7,6 @@ import { type Profile, quietWorld } from './profile.ts';
 
 export const TABLE_REPAIR: Profile = {
   name: 'table-repair',
-  permille: 350,
   stormMs: 1500,
   options(general, random) {
     const quiet = quietWorld(general);

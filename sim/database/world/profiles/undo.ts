@@ -8,7 +8,6 @@ const IN_PARTS = ['whole-key-commands', 'lost-page-keys'];
 
 export const UNDO: Profile = {
   name: 'undo',
-  permille: 150,
   stormMs: 5000,
   options(general, random) {
     const quiet = quietWorld(general);

@@ -1,0 +1,49 @@
+/**
+ * The small worlds of which a seed runs one. There are three kinds:
+ * - a **storm** has clients and a nemesis that act at random times (`world/run.ts`);
+ * - **steps** are a short scenario, drawn while it runs (`explore/run/short_run.ts`);
+ * - a **trial** drives one component, or the state machine, without a cluster around it.
+ */
+
+import type { SimRandom } from '../../env/random.ts';
+import { playDrawn } from '../explore/recoveries/play_recovery.ts';
+import { RECOVERIES } from '../explore/recoveries/recoveries.ts';
+import { CROWD, REQUESTS } from '../explore/requests/requests.ts';
+import { type Played, playSteps } from '../explore/run/short_run.ts';
+import { playNew, playTalks } from '../explore/search/mutate.ts';
+import { TALKS } from '../explore/talks/all.ts';
+import { TRIALS } from '../trials/all.ts';
+import type { Trial } from '../trials/trial.ts';
+import { PROFILES } from '../world/profiles/all.ts';
+
+export type SmallWorld =
+  | { readonly kind: 'storm' }
+  | { readonly kind: 'steps'; readonly play: (random: SimRandom) => Played }
+  | { readonly kind: 'trial'; readonly run: Trial['run'] };
+
+/** The storm without a profile. */
+export const GENERAL = 'general';
+/** Starting and checking a cluster costs more than one broken request. */
+const REQUEST_ROUNDS = 3;
+
+const STEPS: Readonly<Record<string, (random: SimRandom) => Played>> = {
+  commands: (random) => playNew(random, 'fast'),
+  faults: (random) => playNew(random, 'full'),
+  talks: (random) => playTalks(random),
+  copies: (random) =>
+    playTalks(
+      random,
+      playSteps,
+      TALKS.filter(({ topic }) => topic.name === 'copies'),
+    ),
+  recoveries: (random) => playDrawn(random, playSteps, { subject: random.pick(RECOVERIES) }),
+  requests: (random) =>
+    playDrawn(random, playSteps, { subject: random.pick(REQUESTS), rounds: REQUEST_ROUNDS }),
+  crowds: (random) => playDrawn(random, playSteps, { subject: CROWD, rounds: REQUEST_ROUNDS }),
+};
+
+export const WORLDS: ReadonlyMap<string, SmallWorld> = new Map<string, SmallWorld>([
+  ...[GENERAL, ...PROFILES.map(({ name }) => name)].map((name) => [name, { kind: 'storm' }] as const),
+  ...Object.entries(STEPS).map(([name, play]) => [name, { kind: 'steps', play }] as const),
+  ...TRIALS.map(({ name, run }) => [name.replaceAll(' ', '-'), { kind: 'trial', run }] as const),
+]);
