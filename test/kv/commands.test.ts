@@ -1,4 +1,4 @@
-/** Expiry and sweeps in the state machine. The simulator's command trial compares its answers with the model. */
+/** Expiry and sweeps in the state machine. The simulator's direct runs compare its answers with the model. */
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Answer, answerOfResult } from '../../sim/database/spec/answer.ts';

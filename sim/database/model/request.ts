@@ -77,6 +77,11 @@ function editionOf(through: Script['through']): { readonly source: string; reado
   return { source, digest: createHash('sha1').update(source).digest('hex') };
 }
 
+/** The source that a script's EVALSHA names. */
+export function sourceOfDigest(digest: string): string {
+  return (digest === EDITIONS.call.digest ? EDITIONS.call : EDITIONS.pcall).source;
+}
+
 export function isWords(action: Action): action is Words {
   return Array.isArray(action);
 }

@@ -1,5 +1,6 @@
 /** The list of trials. */
 
+import { directTrial, tryTime } from '../direct/direct_trial.ts';
 import { tryDialling } from './client/dial_trial.ts';
 import { tryBackups } from './cluster/backup_trial.ts';
 import { tryDiscovery } from './cluster/discovery_trial.ts';
@@ -11,7 +12,6 @@ import { tryCores } from './raft/core_trial.ts';
 import { tryDamage } from './raft/damage_trial.ts';
 import { tryInstalls } from './raft/install_trial.ts';
 import { tryReads } from './raft/reads_trial.ts';
-import { tryCommands, tryTime } from './storage/command_trial.ts';
 import { tryDirectories } from './storage/directory_trial.ts';
 import { tryLog } from './storage/log_trial.ts';
 import { trySteadyTime } from './storage/steady_trial.ts';
@@ -33,7 +33,7 @@ export const TRIALS: readonly Trial[] = [
   { name: 'copy trial', run: tryCopy },
   { name: 'embedded trial', run: tryEmbedded },
   { name: 'time trial', run: tryTime },
-  { name: 'command trial', run: tryCommands },
+  { name: 'command trial', run: directTrial([]) },
   { name: 'dial trial', run: tryDialling },
   { name: 'divergence trial', run: tryDivergence },
   { name: 'lost-disk trial', run: tryLostDisk },

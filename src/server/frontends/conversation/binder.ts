@@ -92,7 +92,7 @@ function bindScript({ cursors }: FrontendParts, client: ClientState, script: Scr
 }
 
 /** Fills in the `seed` of a request that draws at random, such as SPOP, and of those that it carries. */
-function withSeeds<Some extends Request>(request: Some, random: Random): Some {
+export function withSeeds<Some extends Request>(request: Some, random: Random): Some {
   if ('seed' in request) return { ...request, seed: random.below(2 ** 32) };
   if (request.type === 'session-write') return { ...request, write: withSeeds(request.write, random) };
   if (request.type !== 'transaction') return request;

@@ -14,6 +14,8 @@ import type { Patience, PieceExchange } from '../../cluster/piece_exchange.ts';
 /** Many sources share the bytes of a piece, but each gets at least this part. */
 const SOURCE_SHARE_MIN = 1 / 32;
 
+type Exchange = Pick<PieceExchange, 'fetch' | 'touch' | 'close'>;
+
 interface Input {
   /** Null once it has no further piece. */
   source: PieceSource | null;
@@ -39,7 +41,7 @@ export interface LongAnswerRest {
 export class LongList implements LongAnswerRest {
   readonly knownBytes: number;
   readonly aheadBytes = 0;
-  readonly #exchange: PieceExchange;
+  readonly #exchange: Exchange;
   readonly #inputs: Input[];
   readonly #pieceBytes: number;
   readonly #form: Exclude<ListShape['form'], 'bytes'>;
@@ -49,7 +51,7 @@ export class LongList implements LongAnswerRest {
   /** The bytes that are still to come of a string that is sent in parts. */
   #stringBytes: number;
 
-  constructor({ sources, items, form, length }: PiecesResult, protocol: Protocol, exchange: PieceExchange) {
+  constructor({ sources, items, form, length }: PiecesResult, protocol: Protocol, exchange: Exchange) {
     this.knownBytes = answerBytes({ type: 'list', items });
     this.#exchange = exchange;
     this.#inputs = sources.map((source) => ({ source, items: [], pieces: 0 }));

@@ -13,13 +13,13 @@ import type { PointRead } from '../../../../../src/kv/requests/request.ts';
 import type { Result } from '../../../../../src/kv/requests/result.ts';
 import { StateMachine } from '../../../../../src/kv/state_machine.ts';
 import { Store } from '../../../../../src/lsm/store.ts';
+import { askOf, replyTo } from '../../../direct/plain_requests.ts';
 import { DATABASES } from '../../../model/command.ts';
 import { Draft, nameOf, type Records, type Stored, TIMELESS } from '../../../model/database.ts';
 import { execute } from '../../../model/execute.ts';
 import { bytesOf, describe, matches, type Reply } from '../../../model/reply.ts';
 import type { Request } from '../../../model/request.ts';
 import { dumpOf } from '../../../model/table.ts';
-import { askOf, replyTo } from '../../../trials/storage/command_model.ts';
 import type { Audited } from '../audited.ts';
 
 const RECORDS_PER_STEP = 1000;

@@ -1,0 +1,97 @@
+/** Draws the setup and the steps of a direct run. Each run has its own rate of each step and manner, which is often 0 (swarm testing). */
+import { DEFAULT_JOURNAL_LIMITS } from '../../../src/kv/changes/journal.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { drawTinySizes } from '../../env/tiny_sizes.ts';
+import type { Request } from '../model/request.ts';
+import type { Player } from './player.ts';
+import type { Manner, PlainStep, Setup, Step } from './steps.ts';
+import type { Workload } from './workloads.ts';
+
+/** The rates that a run chooses from, for each request and in thousandths, and what is drawn then. */
+type Rated<T> = readonly [permilles: readonly number[], draw: (random: SimRandom) => T];
+
+const plain =
+  (...steps: PlainStep[]) =>
+  (): Step[] =>
+    steps.map((is) => ({ is }));
+
+const STEPS: readonly Rated<Step[]>[] = [
+  [[100, 400, 400, 1000], plain('read back')],
+  [[0, 5], plain('read all')],
+  [[20, 100, 400], (random) => [{ is: 'wait', ms: random.between(1, random.pick([3, 40, 40, 1500])) }]],
+  [[0, 20], (random) => [{ is: 'new leader', aheadMs: random.pick([-40, 0, 25, 300]) }]],
+  [[0, 30, 200], plain('tick')],
+  [[0, 30, 200], plain('merge indexes')],
+  [[0, 10], plain('prune')],
+  [[0, 0, 10], plain('sweep')],
+  [[10, 100, 400], (random) => [{ is: 'pass', events: random.between(1, random.pick([3, 30])) }]],
+  [[0, 10, 50], plain('flush')],
+  [[0, 0, 10], plain('merge tables')],
+  [[0, 20, 200], plain('evict')],
+  [[0, 3, 10], (random) => plain(random.pick(['kill', 'power loss']), 'read all', 'sweep')()],
+  [[0, 20, 100], (random) => [{ is: 'feed', limit: random.pick([1, 3, 100, 100]) }]],
+  [[0, 30], plain('checked read')],
+  [[5], plain('new session')],
+  [[20, 150], (random) => [{ is: 'repeat', back: random.below(4) }]],
+];
+
+const MANNERS: readonly Rated<Manner>[] = [
+  [[0, 250, 1000], () => ({ isResp3: true })],
+  [[0, 300], (random) => ({ rewording: random.below(1000) })],
+  [[1000], (random) => ({ seed: random.below(1000) })],
+  [[0, 100, 600], (random) => ({ pausesEvery: random.pick([1, 1, 2, 5, 20]) })],
+  [[0, 0, 300], (random) => ({ pausesEvery: random.pick([1, 2, 5]), staysOpen: random.between(1, 4) })],
+  [[0, 0, 50], (random) => ({ pausesEvery: 1, abandonsAfter: random.below(random.pick([2, 20])) })],
+  [[0, 0, 100], (random) => ({ failsAfter: random.below(random.pick([4, 4, 30])) })],
+  [[100, 700], () => ({ isDecoded: true })],
+  [[0, 100], () => ({ isOnThread: true })],
+  [[0, 200], (random) => ({ skips: random.pick([62, 63]) })],
+];
+
+export function drawSetup(random: SimRandom): Setup {
+  return {
+    seed: random.seed,
+    tinySizes: drawTinySizes(random.fork('sizes')),
+    store: {
+      memtableBytes: 1 << random.pick([10, 12, 14, 14, 17, 17]),
+      residentBytes: random.pick([0, 4000, 1 << 20, 1 << 20]),
+      blockBytes: 1 << random.between(6, 10),
+      largeValueBytes: random.pick([33, 300, 8192]),
+      immutableMemtablesMax: random.pick([1, 2, 4]),
+      mergeAtTables: random.between(2, 5),
+      compaction: random.pick(['levelled', 'size-tiered']),
+      tableBytes: 1 << random.between(11, 15),
+      levelBytes: 1 << random.between(12, 16),
+      stepBytes: 1 << random.between(8, 12),
+      reclaimAfterMs: random.pick([1, 5, 5000]),
+    },
+    journal: random.chance(300) ? { changes: 12, keyBytes: 1000 } : DEFAULT_JOURNAL_LIMITS,
+    digestWindowEntries: random.between(1, 6),
+    vectors: {
+      kernel: random.pick(['simd', 'scalar']),
+      indexedFrom: random.pick([1, 1, 16, 256]),
+      checkpointChanges: random.pick([4, 16, 48]),
+      inlineWorkMax: random.pick([0, 750_000]),
+    },
+    sendsEvents: random.chance(300),
+  };
+}
+
+/** Each step must be played before the next is drawn, since requests are drawn for the model's state. */
+export function* drawSteps(random: SimRandom, workload: Workload, player: Player): Iterable<Step> {
+  const [steps, manners] = [withRates(STEPS, random), withRates(MANNERS, random)];
+  const stepOf = (request: Request): Step => {
+    const step: Step = { is: 'request', request };
+    for (const [permille, draw] of manners) if (random.chance(permille)) Object.assign(step, draw(random));
+    return step;
+  };
+  yield { is: 'new session' };
+  for (;;) {
+    for (const request of workload(player.isWatching)) yield stepOf(request);
+    for (const [permille, draw] of steps) if (random.chance(permille)) yield* draw(random);
+  }
+}
+
+function withRates<T>(all: readonly Rated<T>[], random: SimRandom): [number, Rated<T>[1]][] {
+  return all.map(([permilles, draw]) => [random.pick(permilles), draw]);
+}
