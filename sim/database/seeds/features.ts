@@ -12,14 +12,27 @@ function feature(folders: string, worlds: Feature['worlds']): Feature {
 }
 
 export const FEATURES: Readonly<Record<string, Feature>> = {
-  search: feature('kinds/search kinds/suggestions', { search: 4 }),
-  series: feature('kinds/time_series', { series: 3 }),
-  sketches: feature('kinds/bloom kinds/cuckoo kinds/count_min kinds/top_k kinds/t_digest', { sketches: 3 }),
-  vectors: feature('vector kinds/vector_set', { vectors: 7 }),
-  json: feature('kinds/json', { commands: 2 }),
-  streams: feature('kinds/stream', { commands: 2, collections: 1 }),
-  collections: feature('kinds', { commands: 1, collections: 1, 'collection-shards': 2 }),
-  strings: feature('kinds/string kinds/string_views kinds/keyspace', { commands: 2, 'one-node': 1 }),
+  search: feature('kinds/search kinds/suggestions', { 'direct-search': 6, search: 4 }),
+  series: feature('kinds/time_series', { 'direct-series': 7, series: 3 }),
+  sketches: feature('kinds/bloom kinds/cuckoo kinds/count_min kinds/top_k kinds/t_digest', {
+    'direct-sketches': 7,
+    sketches: 3,
+  }),
+  vectors: feature('vector kinds/vector_set', { 'direct-vectors': 3, vectors: 7 }),
+  json: feature('kinds/json', { 'direct-json': 7, commands: 3 }),
+  streams: feature('kinds/stream', { 'direct-streams': 6, commands: 3, collections: 1 }),
+  collections: feature('kinds', {
+    'direct-collections': 5,
+    commands: 2,
+    collections: 1,
+    'collection-shards': 2,
+  }),
+  strings: feature('kinds/string kinds/string_views kinds/keyspace', {
+    'direct-strings': 5,
+    commands: 3,
+    talks: 1,
+    'one-node': 1,
+  }),
   'dumps and exports': feature('kinds/rdb tools/exchange server/features/exports', { copies: 3 }),
   'state machine': feature('kv', {
     'command-trial': 4,

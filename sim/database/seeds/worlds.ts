@@ -2,10 +2,11 @@
  * The small worlds of which a seed runs one. There are three kinds:
  * - a **storm** has clients and a nemesis that act at random times (`world/run.ts`);
  * - **steps** are a short scenario, drawn while it runs (`explore/run/short_run.ts`);
- * - a **trial** drives one component, or the state machine, without a cluster around it.
+ * - a **trial** drives one component without a cluster around it. The direct ones drive the state machine (`direct`).
  */
 
 import type { SimRandom } from '../../env/random.ts';
+import { directTrial } from '../direct/direct_trial.ts';
 import { playDrawn } from '../explore/recoveries/play_recovery.ts';
 import { RECOVERIES } from '../explore/recoveries/recoveries.ts';
 import { CROWD, REQUESTS } from '../explore/requests/requests.ts';
@@ -42,8 +43,23 @@ const STEPS: Readonly<Record<string, (random: SimRandom) => Played>> = {
   crowds: (random) => playDrawn(random, playSteps, { subject: CROWD, rounds: REQUEST_ROUNDS }),
 };
 
+/** The families of commands at which each direct world aims. */
+const DIRECT: Readonly<Record<string, readonly string[]>> = {
+  search: ['search', 'search', 'search', 'search', 'search', 'search', 'suggestions'],
+  series: ['series'],
+  sketches: ['bloom', 'cuckoo', 'count-min', 'top-k', 't-digest'],
+  vectors: ['vector', 'vector', 'document'],
+  json: ['json-path', 'json-path', 'json'],
+  streams: ['stream'],
+  collections: ['hash', 'timed-hash', 'list', 'set', 'zset', 'geo', 'sort'],
+  strings: ['string', 'number', 'bits', 'sketch'],
+};
+
 export const WORLDS: ReadonlyMap<string, SmallWorld> = new Map<string, SmallWorld>([
   ...[GENERAL, ...PROFILES.map(({ name }) => name)].map((name) => [name, { kind: 'storm' }] as const),
   ...Object.entries(STEPS).map(([name, play]) => [name, { kind: 'steps', play }] as const),
+  ...Object.entries(DIRECT).map(
+    ([name, families]) => [`direct-${name}`, { kind: 'trial', run: directTrial(families) }] as const,
+  ),
   ...TRIALS.map(({ name, run }) => [name.replaceAll(' ', '-'), { kind: 'trial', run }] as const),
 ]);
