@@ -25,6 +25,17 @@ it('a PHONETIC field finds words that sound alike, after the word itself', () =>
   expect(search('smithe sons', 'HIGHLIGHT')[2]).toEqual(['name', 'Johan <b>Smyth</b> and <b>sons</b>']);
 });
 
+it('words without a sound do not sound alike in a highlight', () => {
+  client.pipeline('FT.CREATE codes PREFIX 1 code SCHEMA t TEXT PHONETIC dm:en', [
+    'HSET',
+    'code',
+    't',
+    'ab cd 1234',
+  ]);
+  expect(client.ask('FT.SEARCH codes ab HIGHLIGHT')[2]).toEqual(['t', '<b>ab</b> cd 1234']);
+  client.ask('DEL code');
+});
+
 it('NOSTOPWORDS seeks a stop word too', () =>
   expect(['', 'NOSTOPWORDS'].map((option) => keys('the joy', option))).toEqual(['k3', '']));
 

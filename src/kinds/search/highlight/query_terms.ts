@@ -74,8 +74,8 @@ export class QueryTerms {
     if (this.#counts(List.Word + word, id)) return List.Word + word;
     const stem = language !== null && this.#hasStems ? stemOf(word, language) : word;
     if (stem !== word && this.#counts(List.Stem + stem, id)) return List.Stem + stem;
-    if (phonetic !== undefined && this.#counts(List.Sound + soundOf(word), id))
-      return List.Sound + soundOf(word);
+    const sound = phonetic === undefined ? '' : soundOf(word);
+    if (sound !== '' && this.#counts(List.Sound + sound, id)) return List.Sound + sound;
     this.#view.reading.spend(TEST_WORK * this.#patterns.length);
     for (const { fits, hits } of this.#patterns)
       if ((hits?.has(id) ?? true) && fits(word)) return List.Word + word;
