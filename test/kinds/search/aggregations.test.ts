@@ -154,6 +154,8 @@ describe('a JSON value', () => {
 it.each<[string, Use, Value]>([
   ['2 ^ 3 ^ 2', 'asked', 512],
   ['2 ^ 3 ^ 2', 'stored', 64],
+  ['0 ^ -1', 'asked', Number.POSITIVE_INFINITY],
+  ['0 ^ -1', 'stored', Number.NaN],
   ['!1 == 2', 'asked', 1],
   ['!1 == 2', 'stored', 0],
   ['@none != "x"', 'stored', 1],

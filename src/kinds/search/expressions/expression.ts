@@ -199,8 +199,9 @@ class ExpressionParser {
       const other = firstIn(pop(machine));
       const one = firstIn(pop(machine));
       if (operator === '^') machine.cost += COSTS.power;
+      const edge = operator === '^' && this.#use === 'asked' ? powerAtEdge(one, other) : null;
       machine.stack.push(
-        isStrict && !areComparable(operator, one, other) ? 0 : operate(operator, one, other),
+        edge ?? (isStrict && !areComparable(operator, one, other) ? 0 : operate(operator, one, other)),
       );
     });
   }
@@ -321,6 +322,13 @@ function literalOf(token: string): Value {
   if (/^["']/.test(token)) return utf8(token.slice(1, -1).replace(/\\([^\w])/gs, '$1'));
   const value = numberIn(utf8(token));
   return Number.isNaN(value) ? null : value;
+}
+
+/** The power of 0 or an infinity, for which `power` gives NaN and Redis does not. Null for other bases. */
+function powerAtEdge(one: Value, other: Value): number | null {
+  const [base, exponent] = [numberIn(one), numberIn(other)];
+  const isEdge = base === 0 || Math.abs(base) === Number.POSITIVE_INFINITY;
+  return isEdge && !Number.isNaN(exponent) ? base ** exponent : null;
 }
 
 function operate(operator: string, one: Value, other: Value): Value {
