@@ -77,6 +77,10 @@ const LEFT_OUT: Readonly<Record<string, Test>> = {
     /^TS.M?(REV)?RANGE .* AGGREGATION /s.test(text) &&
     (/^TS.M?REVRANGE .* AGGREGATION \S*(first|last)/s.test(text) ||
       (/ EMPTY\b| AGGREGATION (?=\S*last)(?=\S*count(nan|all))/.test(text) && !/ - \+ /.test(text))),
+  "Redis' twa differs beside NaN, and has other neighbours": (text, stored) =>
+    / AGGREGATION \S*twa/.test(text) &&
+    (/^TS.M| (EMPTY|LATEST|FILTER_BY_\w+)\b/.test(text) ||
+      (stored?.type === 'TSDB-TYPE' && stored.content.samples.some(([, value]) => Number.isNaN(value)))),
   'Redis shows or counts samples that retention has ended': (text, stored) =>
     /^TS.(DEL|ALTER .* RETENTION) /s.test(text) &&
     stored?.type === 'TSDB-TYPE' &&

@@ -81,7 +81,7 @@ export const SERIES: Family = {
   slots: {
     time: (draws) => `${drawTime(draws, 100)}`,
     newTime: (draws) => `${drawTime(draws, 750)}`,
-    reading: (draws) => (draws.random.chance(30) ? 'nan' : draws.word('amount')),
+    reading: (draws) => (draws.random.chance(draws.membersMax > 3 ? 30 : 250) ? 'nan' : draws.word('amount')),
     amount: ({ random }) => `${random.between(-8, random.pick([8, 4000])) / 4}`,
     least: ({ random }) => `${random.between(-3, 1)}`,
     most: ({ random }) => `${random.pick([1, 500])}`,
@@ -99,13 +99,12 @@ export const SERIES: Family = {
       `${draws.word('label')}=${draws.random.pick(['a', 'b', '(a,c)', '(a,b,c)', '(a,b,c)'])}`,
     filter: (draws) =>
       draws.word('label') + draws.random.pick(['=', '!=']) + draws.random.pick(['', 'a', '(b,c)']),
-    aggregator: ({ random }) => random.pick(AGGREGATORS),
+    aggregator: ({ random }) => random.pick([...AGGREGATORS, 'first', 'last', 'twa', 'twa', 'twa']),
     aggregators: (draws) =>
       Array.from({ length: draws.random.pick([1, 1, 3]) }, () => draws.word('aggregator')).join(),
-    weighted: () => 'twa',
-    // Their results are exact, so a target's sample equals the model's.
-    ruleAggregator: ({ random }) => random.pick(AGGREGATORS.filter((name) => !/^(std|var)/.test(name))),
-    reducer: ({ random }) => random.pick(['sum', 'avg', 'min', 'max', 'range', 'count', 'var.p']),
+    // With `twa`, a bucket would depend on when TS.MADD sums it up again.
+    ruleAggregator: ({ random }) => random.pick(AGGREGATORS),
+    reducer: ({ random }) => random.pick(AGGREGATORS.filter((name) => !/^(first|last)/.test(name))),
     bucketMs: ({ random }) => `${random.pick([1, 7, 10, 25, 1000])}`,
     alignMs: ({ random }) => `${random.below(30)}`,
     stamp: ({ random }) => random.pick(['-', '~', '+']),
@@ -132,7 +131,6 @@ export const SERIES: Family = {
     write('TS.DEL key from:time to:time', remove, 'newest'),
     read('TS.GET key [LATEST]', (args, db) => lastSampleOf(args, db, args.one('key')), 'newest'),
     read(`(TS.RANGE|TS.REVRANGE) key ${SPAN} [LATEST] ${ROWS}`, range, 'newest'),
-    read(`(TS.RANGE|TS.REVRANGE) key ${SPAN} [COUNT count] ${aggregation('weighted')}`, range, 'newest'),
     read('TS.INFO key [UNCHECKED]', info, 'newest'),
     ...RULE_COMMANDS,
     ...QUERY_COMMANDS,

@@ -115,8 +115,14 @@ export function bucketOf(ms: number, { bucketMs, alignMs }: Buckets): number {
 }
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);
-const variance = (numbers: readonly number[], lost: number): number =>
-  sum(numbers.map((one) => (one - sum(numbers) / numbers.length) ** 2)) / Math.max(1, numbers.length - lost);
+
+/** By Redis' formula, since a rule's target keeps all digits of it. */
+function variance(numbers: readonly number[], of: 'population' | 'sample'): number {
+  const [count, total, squares] = [numbers.length, sum(numbers), sum(numbers.map((one) => one * one))];
+  const mean = total / count;
+  const own = Math.max(0, (squares - (2 * total * total) / count + mean * mean * count) / count);
+  return of === 'population' || count === 1 ? own : (own * count) / (count - 1);
+}
 
 /** Each gets at least one number, and no NaN. */
 const STATISTICS: Readonly<Record<string, (numbers: readonly number[]) => number>> = {
@@ -127,10 +133,10 @@ const STATISTICS: Readonly<Record<string, (numbers: readonly number[]) => number
   range: (numbers) => Math.max(...numbers) - Math.min(...numbers),
   first: (numbers) => numbers[0],
   last: (numbers) => numbers[numbers.length - 1],
-  'var.p': (numbers) => variance(numbers, 0),
-  'var.s': (numbers) => variance(numbers, 1),
-  'std.p': (numbers) => Math.sqrt(variance(numbers, 0)),
-  'std.s': (numbers) => Math.sqrt(variance(numbers, 1)),
+  'var.p': (numbers) => variance(numbers, 'population'),
+  'var.s': (numbers) => variance(numbers, 'sample'),
+  'std.p': (numbers) => Math.sqrt(variance(numbers, 'population')),
+  'std.s': (numbers) => Math.sqrt(variance(numbers, 'sample')),
 };
 
 export const AGGREGATORS = [...Object.keys(STATISTICS), 'count', 'countnan', 'countall'];

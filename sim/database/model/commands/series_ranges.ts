@@ -1,6 +1,6 @@
 /** The rows of a range of one series, and the commands that read all series with certain labels. */
 import type { Database } from '../database.ts';
-import { type Expected, groupsOf, Matcher, type Reply, roughly } from '../reply.ts';
+import { type Expected, groupsOf, type Reply, roughly } from '../reply.ts';
 import type { Arguments, Words } from '../syntax.ts';
 import {
   aggregated,
@@ -16,13 +16,8 @@ import {
 } from './series_content.ts';
 import { openSampleOf } from './series_rules.ts';
 
-/** A time, and a value for each aggregator. Null: the model does not know it. */
-type Row = readonly [ms: number, ...values: (number | null)[]];
-
-const ANY_DOUBLE = new Matcher(
-  () => 'a double',
-  (reply) => typeof reply === 'string',
-);
+/** A time, and a value for each aggregator. */
+type Row = readonly [ms: number, ...values: number[]];
 
 export function lastSampleOf(args: Arguments, db: Database, key: string): Expected {
   const series = existingSeries(db, key);
@@ -57,7 +52,7 @@ export function rangeMany(args: Arguments, db: Database): Expected {
     const rows = keys.flatMap((key) => rowsOf(args, shownSeries(args, db, key)));
     const times = [...new Set(rows.map(([ms]) => ms))].sort((one, other) => one - other);
     const reduced = times.map((ms): Row => {
-      const numbers = rows.flatMap(([at, number]) => (at === ms ? Number(number) : []));
+      const numbers = rows.flatMap(([at, number]) => (at === ms ? number : []));
       // Unlike an empty bucket, a time with only NaN has no sum.
       return [
         ms,
@@ -124,7 +119,7 @@ function shownLabels(args: Arguments, labels: Series['labels']): Expected {
 }
 
 function shown([ms, ...values]: Row): Expected {
-  return [ms, ...values.map((value) => (value === null ? ANY_DOUBLE : roughly(value)))];
+  return [ms, ...values.map((value) => roughly(value))];
 }
 
 function goesBack(args: Arguments): boolean {
@@ -160,7 +155,7 @@ function rowsOf(args: Arguments, series: Series): Row[] {
     if (!args.has('EMPTY') && aggregators.every((name) => takenBy(name, values).length === 0)) return [];
     const endMs = startMs + buckets.bucketMs;
     const results = aggregators.map((name) => {
-      if (name === 'twa') return weightedMean(args, series, inside, startMs, endMs);
+      if (name === 'twa') return weightedMean(kept, [fromMs, toMs], buckets, startMs);
       if (name !== 'last') return aggregated(name, values);
       // A bucket without a value repeats the one before it.
       return numbers.findLast(([ms]) => ms < endMs && ms <= toMs)?.[1] ?? Number.NaN;
@@ -193,26 +188,50 @@ function startsOf(
   return [...starts].sort((one, other) => one - other);
 }
 
-/** The mean height of the line through all samples, where it passes both the bucket and the range. NaN breaks that line. */
+/**
+ * The mean height of the line through the samples, where it passes both the bucket and the range. Within the range, NaN can break the
+ * line between two buckets. Beyond an end of the series, the last value holds for half of the last step.
+ */
 function weightedMean(
-  args: Arguments,
-  series: Series,
-  inside: Sample[],
+  kept: readonly Sample[],
+  [fromMs, toMs]: readonly number[],
+  buckets: Buckets,
   startMs: number,
-  endMs: number,
-): number | null {
-  if (series.samples.some(([, value]) => Number.isNaN(value))) return null;
-  const [[fromMs, toMs], first, last] = [spanOf(args), inside[0], inside[inside.length - 1]];
-  const edge = (ms: number, [nearMs, near]: Sample, far: Sample | undefined): Sample[] =>
-    far === undefined ? [] : [[ms, near + ((far[1] - near) * (ms - nearMs)) / (far[0] - nearMs)]];
+): number {
+  const endMs = startMs + buckets.bucketMs;
+  const [lowMs, highMs] = [Math.max(startMs, fromMs), Math.min(endMs, toMs)];
+  const inRange = kept.filter(([ms]) => ms >= fromMs && ms <= toMs);
+  const numbersAround = (ms: number): Sample[] =>
+    inRange.filter((one) => isNumber(one) && bucketOf(one[0], buckets) === bucketOf(ms, buckets));
+  const inside = numbersAround(startMs);
+  const before = kept.filter((one) => isNumber(one) && one[0] < lowMs).reverse();
+  const after = kept.filter((one) => isNumber(one) && one[0] >= lowMs && !inside.includes(one));
+  if (inside.length === 0) {
+    if (before[0] && after[0]) return pointAt((lowMs + highMs) / 2, before[0], after[0])[1];
+    const [near, far] = [...before, ...after];
+    const holds =
+      far && Math.max(lowMs - near[0], near[0] - highMs) < Math.floor(Math.abs(far[0] - near[0]) / 2);
+    return holds ? near[1] : Number.NaN;
+  }
+  const previous = inRange.findLast(([ms]) => ms < startMs);
+  const from = previous ? numbersAround(previous[0]).at(-1) : before[0];
+  const to = inRange.find(([ms]) => ms >= endMs) ?? after[0];
   const points = [
-    ...edge(Math.max(startMs, fromMs), first, samplesIn(series, 0, first[0] - 1).at(-1)),
+    ...(from ? [pointAt(lowMs, from, inside[0])] : []),
     ...inside,
-    ...edge(Math.min(endMs, toMs), last, samplesIn(series, last[0] + 1).at(0)),
+    ...(to && isNumber(to) ? [pointAt(highMs, inside[inside.length - 1], to)] : []),
   ];
   const spanMs = points[points.length - 1][0] - points[0][0];
   const areas = points
     .slice(1)
     .map(([ms, value], at) => ((ms - points[at][0]) * (value + points[at][1])) / 2);
-  return spanMs === 0 ? last[1] : aggregated('sum', areas) / spanMs;
+  return spanMs === 0 ? inside[0][1] : aggregated('sum', areas) / spanMs;
+}
+
+function pointAt(ms: number, [oneMs, one]: Sample, [otherMs, other]: Sample): Sample {
+  return [ms, one + ((other - one) * (ms - oneMs)) / (otherMs - oneMs)];
+}
+
+function isNumber([, value]: Sample): boolean {
+  return !Number.isNaN(value);
 }
