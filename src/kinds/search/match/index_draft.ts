@@ -151,7 +151,7 @@ export class IndexDraft {
     const reading = this.#reading;
     const isFull =
       this.#draftedKeys >= DRAFTED_KEYS_MAX.value || this.records.writtenBytes >= DRAFTED_BYTES_MAX;
-    const mayHide = isFull || this.#draftedKeys >= REMOVED_KEYS.value;
+    const mayHide = isFull || (this.#draftedKeys >= REMOVED_KEYS.value && !this.#isSkipped(key));
     if (mayHide && reading.keys.find(this.#index.bucket, key) === null) this.#hide(key);
     else if (isFull) return false;
     else {
@@ -162,6 +162,11 @@ export class IndexDraft {
     this.#countMemory();
     if (reading.spend(KEY_WORK)) yield;
     return true;
+  }
+
+  /** Such a key has no id to hide, so FT.INFO would go on counting it. */
+  #isSkipped(key: Uint8Array): boolean {
+    return this.#counts.skipped > 0 && this.records.get(Part.Skipped + byteTextOf(key)) !== null;
   }
 
   #hide(key: Uint8Array): void {
