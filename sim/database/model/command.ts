@@ -77,6 +77,8 @@ export interface Family {
   readonly type: Type | null;
   /** The model does not know what other commands make of its values, so its keys and those of others are kept apart. */
   readonly isIsolated?: boolean;
+  /** It gets so many times as many keys as other families. Default: 1. */
+  readonly keysFactor?: number;
   readonly slots: Slots;
   readonly commands: readonly Command[];
   /** The reads that show a key of its type whole. One family of each type has it. */

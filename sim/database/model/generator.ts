@@ -7,7 +7,7 @@ import type { SimRandom } from '../../env/random.ts';
 import { DATABASES, type Family, type Trait } from './command.ts';
 import { CommandDraws, Series, type Terms } from './command_draws.ts';
 import { searchOf } from './commands/documents.ts';
-import { indexesIn, readsOfIndex, SEARCH } from './commands/search.ts';
+import { DOCUMENT_WRITES, indexesIn, readsOfIndex, SEARCH } from './commands/search.ts';
 import { CATALOGUE, type Draft, nameOf } from './database.ts';
 import { execute } from './execute.ts';
 import { drawInert } from './inert.ts';
@@ -60,6 +60,7 @@ const UNBANNED = /^(SELECT|LIST|DROP)$/;
 const LONG_TTL_MS = '1000000';
 const ANY_READ_PERMILLE = 300;
 const FIRST_INDEX_PERMILLE = 200;
+const DOCUMENT_PERMILLE = 400;
 const WAKER_ATTEMPTS = 10;
 const DELETING_PERMILLE = 150;
 const DELETE = parse(['DEL', 'key']).row;
@@ -79,6 +80,7 @@ export class Generator {
   readonly #bulkRows: readonly Row[];
   readonly #indexRows: readonly Row[];
   readonly #searchRows: readonly Row[];
+  readonly #documentRows: readonly Row[];
   readonly #notYetNested: readonly Trait[];
   readonly #secondDatabasePermille: number;
   readonly #levelPermille: number;
@@ -106,7 +108,10 @@ export class Generator {
       (row) => BULK.test(row.syntax) && row.family !== SEARCH && !hasAny(row, ['rare']),
     );
     this.#indexRows = mix.rows.filter(({ syntax }) => syntax.startsWith('FT.CREATE'));
-    this.#searchRows = [...new Set(mix.rows)].filter(({ syntax }) => syntax.startsWith('FT.SEARCH'));
+    this.#searchRows = [...new Set(mix.rows)].filter(({ syntax }) =>
+      /^FT\.(SEARCH|AGGREGATE|HYBRID)/.test(syntax),
+    );
+    this.#documentRows = [...new Set(mix.rows)].filter(({ syntax }) => DOCUMENT_WRITES.includes(syntax));
     this.#notYetNested = without.includes('newest') ? ['newly-nested'] : [];
     this.#secondDatabasePermille = random.pick([0, 30, 300]);
     this.#levelPermille = random.pick([0, 100, 500]);
@@ -162,6 +167,7 @@ export class Generator {
     const action =
       this.#bulk(way) ??
       this.#firstIndex() ??
+      this.#missingDocument() ??
       this.#action(isPossible ? drawn : isWatching ? 'multi' : 'command', way);
     const request = { database, action, ...(rules && { rules }), ...this.#mannerOf(action, way, isWatching) };
     return isConnected && random.chance(this.#textPermille) && fitsText(request)
@@ -329,6 +335,14 @@ export class Generator {
     return isWanted && draws.random.chance(FIRST_INDEX_PERMILLE)
       ? draws.commandOn('', this.#indexRows, []).words
       : null;
+  }
+
+  /** Searches find something only among documents, so the missing keys of their family soon get one. */
+  #missingDocument(): Action | null {
+    const [draws, keys] = [this.#draws, this.#mix.keys.get(SEARCH)];
+    if (!keys || this.#documentRows.length === 0 || !draws.random.chance(DOCUMENT_PERMILLE)) return null;
+    const key = draws.random.pick(keys);
+    return draws.db.find(key) ? null : draws.commandOn(key, this.#documentRows, []).words;
   }
 
   #action(form: Form, way: Way): Action {

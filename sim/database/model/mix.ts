@@ -70,7 +70,7 @@ export function drawMix(
               [
                 family,
                 [
-                  ...keysOfFamily(family, random.pick([2, 3, 3, 6])),
+                  ...keysOfFamily(family, random.pick([2, 3, 3, 6]) * (family.keysFactor ?? 1)),
                   ...oddKeysOf(family.name).filter(() => hasEdges && random.chance(200)),
                 ],
               ],

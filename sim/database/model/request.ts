@@ -1,7 +1,7 @@
 /** A request of the generator, as a scenario saves it, and the commands that carry it over the wire. */
 import { createHash } from 'node:crypto';
 import type { Trait } from './command.ts';
-import { resultsAsResp2 } from './commands/search_scan.ts';
+import { resultsAsResp2 } from './commands/search_pages.ts';
 import { seriesAsResp2 } from './commands/series_ranges.ts';
 import { groupsOf, type Reply } from './reply.ts';
 import type { Words } from './syntax.ts';

@@ -3,7 +3,8 @@ import { expect, it } from 'vitest';
 import { playShortScenario } from '../../../sim/database/explore/run/short_run.ts';
 import type { Setup, Step } from '../../../sim/database/explore/short_scenario.ts';
 import { readsOfIndex } from '../../../sim/database/model/commands/search.ts';
-import { blobOf } from '../../../sim/database/model/commands/search_scan.ts';
+import { definitionOf } from '../../../sim/database/model/commands/search_schema.ts';
+import { blobOf } from '../../../sim/database/model/commands/search_vectors.ts';
 import type { Words } from '../../../sim/database/model/syntax.ts';
 import { say, scenarioOf, send } from './steps.ts';
 
@@ -55,13 +56,10 @@ it('groups by the whole first tag of a JSON array, even if that is too long for 
   );
 });
 
+const VECTOR = 'vector AS V VECTOR HNSW 6 TYPE FLOAT32 DIM 3 DISTANCE_METRIC L2';
 const READS = readsOfIndex({
-  database: 1,
   name: 'hashes',
-  on: 'HASH',
-  prefixes: [''],
-  fields: ['T', 'N', 'V'],
-  aliases: [],
+  definition: definitionOf(`${CREATE} ${VECTOR}`.split(' ').slice(2)),
 });
 
 it.each(
@@ -83,11 +81,22 @@ it.each(
   ];
   expectToHold(
     { nodes: 1, maybes: { 'slow-sweep': 1000 } },
-    send('w@1', `${CREATE} vector AS V VECTOR HNSW 6 TYPE FLOAT32 DIM 3 DISTANCE_METRIC L2`),
+    send('w@1', `${CREATE} ${VECTOR}`),
     pipeline(write('document', '1'), write('skipped', 'none'), write('corrected', 'none')),
     send('w@1', 'PEXPIRE document 5', 'PEXPIRE skipped 5', 'HPEXPIRE corrected 5 FIELDS 1 m1'),
     { waitMs: 7 },
     // The write moves the log's time past the expiries.
     pipeline(['SET', 'other', 'v'], words),
+  );
+});
+
+it('before the sweep, FT.INFO counts no skipped key that has expired among many', () => {
+  const keys = ['search1', 'search2', 'search3'];
+  expectToHold(
+    { nodes: 1, tiny: ['search-removed-keys'], maybes: { 'slow-sweep': 1000 } },
+    send('w@1', CREATE, ...keys.map((key) => `HSET ${key} m1 none`)),
+    send('w@1', ...keys.map((key) => `PEXPIRE ${key} 5`)),
+    { waitMs: 7 },
+    send('w@1', 'SET other v', 'FT.INFO hashes'),
   );
 });

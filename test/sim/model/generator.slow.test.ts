@@ -20,7 +20,7 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
   'the feed reader and the subscribers send it': /^(FEED|[PS]?SUBSCRIBE)$/,
   'the listeners of changes send it': /^(FCALL|FUNCTION LOAD)$/,
   'a talk sends it: it is about functions': /^(FCALL_RO|FUNCTION )/,
-  'the model has neither cursors of aggregations nor fused ranks': /^FT\.(CURSOR |HYBRID$)/,
+  'it needs the number from an earlier reply': /^FT\.CURSOR /,
   'only the export tool reads its answer': /^EXPORT($|S )/,
   'a talk sends it: it exports or imports a value':
     /^((BF|CF|CMS|TOPK)\.[GS]ET(HEAD|BYTES|ITEMS?)|TDIGEST\.[GS]ETSTATE|TS\.([GS]ETLINKS|LOAD))$/,

@@ -110,7 +110,7 @@ function geohashOf(score: number): string {
   return bits.replace(/.{5}/g, (five) => '0123456789bcdefghjkmnpqrstuvwxyz'[Number.parseInt(five, 2)]);
 }
 
-function metersBetween(from: Position, to: Position): number {
+export function metersBetween(from: Position, to: Position): number {
   const [x1, y1, x2, y2] = [...from, ...to].map((degrees) => (degrees * Math.PI) / 180);
   const square = Math.sin((y2 - y1) / 2) ** 2 + Math.cos(y1) * Math.cos(y2) * Math.sin((x2 - x1) / 2) ** 2;
   return 2 * EARTH_METERS * Math.asin(Math.sqrt(square));

@@ -1,32 +1,27 @@
 /**
  * Search indexes. The family writes hashes and JSON values that fill all their fields, and an index also covers the keys of the other
- * families. The model stores only definitions, in the `CATALOGUE`, and `search_scan.ts` answers the reads.
+ * families. The model stores only definitions, in the `CATALOGUE`, and answers each read by a scan of all keys.
+ *
+ * An index has a tag `T` and a number `N`. It may have the texts `W` and `X`, a vector `V`, a place `G` and a shape `S`.
  */
 import { type Command, type Draws, type Family, type Run, read, type Trait, write } from '../command.ts';
 import { CATALOGUE, Database, type Draft, type Stored } from '../database.ts';
-import { type Expected, Refusal } from '../reply.ts';
+import { ErrorReply, type Expected, groupsOf, Matcher, matches, Refusal } from '../reply.ts';
 import type { Arguments, Words } from '../syntax.ts';
 import { FIELD_EXPIRY } from './field_expiry.ts';
 import { JSON_VALUES } from './json.ts';
 import { JSON_PATHS } from './json_paths.ts';
 import { KEYS, TRANSFERS } from './keys.ts';
-import {
-  aggregate,
-  blobOf,
-  DIMENSIONS,
-  infoOf,
-  isStringOfJson,
-  PATHS,
-  type Scan,
-  type SearchIndex,
-  scan,
-  searchMarked,
-  searchNearest,
-  searchPlainly,
-  searchWithScores,
-  tagsOf,
-} from './search_scan.ts';
-import { dumpOf, withSynonyms } from './search_words.ts';
+import { DOCUMENT_SLOTS, nearest, oneOf, onIndexDrawn, QUERY_SLOTS } from './search_draws.ts';
+import { searchReply } from './search_hits.ts';
+import { hybridReply } from './search_hybrid.ts';
+import { Reader } from './search_options.ts';
+import { pairsInAnyOrder } from './search_pages.ts';
+import { aggregateReply } from './search_pipeline.ts';
+import { isStringOfJson, PATHS, type Scan, scan } from './search_scan.ts';
+import { type Definition, definitionOf, fieldNamed, fieldsOf, type SearchIndex } from './search_schema.ts';
+import { UNDECIDED } from './search_values.ts';
+import { blobOf, dimensionsOf, typeOf, VECTOR_TYPES } from './search_vectors.ts';
 import { setTo } from './strings.ts';
 
 declare module '../database.ts' {
@@ -38,111 +33,206 @@ declare module '../database.ts' {
 /** A name tells what its index is on, so that FT.ALTER can be drawn with a path that fits. */
 const NAMES = { HASH: ['hashes', 'hashes2'], JSON: ['values', 'values2'] } as const;
 const ALIASES = ['alias', 'alias2'];
-const PREFIXES = ['', '{t}', '{t}', 's', 's', '{t}s', 'search1', 'h'];
-const TAGS = ['red', 'green', 'blue'];
-const WORDS = ['ant', 'antler', 'bee', 'cat'];
 const TRAITS: readonly Trait[] = ['scans', 'newly-nested'];
-const VECTOR = `VECTOR (FLAT|HNSW) 6 TYPE FLOAT32 DIM ${DIMENSIONS} DISTANCE_METRIC L2`;
+const SKIPPED_KEYS_MAX = 20;
+const ANY_ANSWER = new Matcher(
+  () => 'no error',
+  (reply) => !(reply instanceof ErrorReply),
+);
+
+const PAIRS = [
+  'member:fieldT content:tags',
+  'member:fieldN content:number',
+  'member:fieldW content:words',
+  'member:fieldV content:vector',
+];
+const FURTHER_PAIRS = [
+  'member:fieldX content:words',
+  'member:fieldG content:place',
+  'member:fieldS content:shape',
+  'member:fieldLanguage content:ownLanguage',
+  'member:fieldScore content:score',
+  'member:fieldPayload content:payload',
+];
+/** A hash has one blob of twelve bytes for all types. */
+const VECTOR_SIZES = {
+  HASH: '(TYPE FLOAT32 DIM 3|TYPE FLOAT32 DIM 3|TYPE (FLOAT16|BFLOAT16) DIM 6|TYPE (INT8|UINT8) DIM 12)',
+  JSON: 'TYPE vectorType DIM 3',
+};
+
+// Parentheses around a list of options keep their order, which clients otherwise shuffle.
 const GROUPS = 'GROUPBY 1 @T REDUCE COUNT 0 AS C REDUCE SUM 1 @N AS S SORTBY 2 @T ASC MAX 1000 DIALECT 2';
 const NEAREST = 'RETURN 1 D SORTBY D DIALECT 2';
-const PAIRS = [
-  'member:tagField content:tags',
-  'member:numberField content:number',
-  'member:wordField content:words',
-  'member:vectorField content:vector',
-];
-const UNFIT_PERMILLE = 60;
+const PARAMS = 'PARAMS 8 from origin wordName word digitName digit shapeName shape';
+const LIMIT = '[LIMIT (offset count|offset count|0 0)]';
+const WORDING = '[[VERBATIM|EXPANDER expander|NOSTOPWORDS|LANGUAGE language]] [[SLOP digit]] [[INORDER]]';
+const NARROWING = `[[INKEYS #(hitKey [hitKey] [hitKey])]] [[INFIELDS #(textName [textName])]] [[FILTER nameN bound bound|GEOFILTER nameG longitude latitude kilometers unit]]`;
+const SCORING = '[SCORER scorer] [[BM25STD_TANH_FACTOR count]] [PAYLOAD payload]';
+const RETURN = '[RETURN #(returned [returned] [returned AS R]|returned [returned]|[returned])]';
+const SHOWING = `[NOCONTENT] [WITHSCORES] [[WITHPAYLOADS]] [WITHSORTKEYS] [SORTBY sorted [ASC|DESC]] ${RETURN} ${LIMIT} [[WITHCOUNT|WITHOUTCOUNT]]`;
+const HIGHLIGHT = 'HIGHLIGHT [TAGS open close]';
+const SUMMARIZE = 'SUMMARIZE [FRAGS count] [LEN context] [SEPARATOR close]';
+const LOAD = '[LOAD (*|#(loaded [loaded] [loaded AS R]))]';
+const COMPUTED = `${LOAD} APPLY numeric AS A APPLY textual AS B [FILTER condition]`;
+const REDUCERS = `REDUCE COUNT 0 AS C REDUCE (reducer 1 column|reducer 1 columnN|QUANTILE 2 column quantile) AS S
+  [REDUCE (TOLIST 1 column|FIRST_VALUE #(column [BY column [ASC|DESC]])|RANDOM_SAMPLE 2 column count) AS L]`;
+const REGROUPED = 'GROUPBY 1 columnC REDUCE sum 1 columnC AS S';
+const COUNTING = `[WITHCOUNT|WITHOUTCOUNT] ${PARAMS} DIALECT dialect`;
+const SIDES = `SEARCH query [SCORER scorer] [YIELD_SCORE_AS A] VSIM columnV fromValue [KNN 2 K count|RANGE 2 RADIUS radius]
+  [FILTER unweighted] [YIELD_SCORE_AS B]`;
+const FUSION =
+  '[COMBINE (RRF #([CONSTANT digit] [WINDOW count])|LINEAR #(ALPHA weight BETA weight [WINDOW count]))]';
 
+/** Each writes a whole document. */
+export const DOCUMENT_WRITES = [
+  `HSET key ${[...PAIRS, ...FURTHER_PAIRS].join(' ')}`,
+  'JSON.SET key path:root json:document',
+];
 const WRITES = [
-  redrawn(FIELD_EXPIRY, '(HSET|', `HSET key (${PAIRS.join('|')})`),
-  redrawn(FIELD_EXPIRY, '(HSET|', `HSET key ${PAIRS.join(' ')}`),
-  redrawn(FIELD_EXPIRY, '(HSET|', `HMSET key ${PAIRS.join(' ')}`),
+  redrawn(FIELD_EXPIRY, '(HSET|', `HSET key (${[...PAIRS, ...PAIRS, ...FURTHER_PAIRS].join('|')})`),
+  redrawn(FIELD_EXPIRY, '(HSET|', DOCUMENT_WRITES[0]),
+  redrawn(
+    FIELD_EXPIRY,
+    '(HSET|',
+    `HMSET key ${PAIRS.join(' ')} ${FURTHER_PAIRS.map((pair) => `[${pair}]`).join(' ')}`,
+  ),
   redrawn(FIELD_EXPIRY, 'HDEL', 'HDEL key member'),
   redrawn(FIELD_EXPIRY, '(HEXPIRE', 'HPEXPIRE key ms FIELDS #(member [member])'),
   redrawn(FIELD_EXPIRY, '(HEXPIRE', 'HPEXPIRE key ms:soonMs FIELDS 2 member member'),
-  redrawn(JSON_VALUES, 'JSET key path json', 'JSET key path:numberPath json:digit'),
+  redrawn(JSON_VALUES, 'JSET key path json', 'JSET key path:memberN json:digit'),
   redrawn(KEYS, 'PEXPIRE ', 'PEXPIRE key ms'),
   redrawn(KEYS, 'PEXPIRE ', 'PEXPIRE key ms:soonMs'),
   setTo('document'),
-  ...Array.from({ length: 3 }, () =>
-    redrawn(JSON_PATHS, 'JSON.SET key path:root', 'JSON.SET key path:root json:document'),
-  ),
+  ...Array.from({ length: 3 }, () => redrawn(JSON_PATHS, 'JSON.SET key path:root', DOCUMENT_WRITES[1])),
 ];
 
 export const SEARCH: Family = {
   name: 'search',
   type: 'hash',
+  keysFactor: 3,
   slots: {
-    index: drawIndex,
-    hashIndex: ({ random }) => random.pick(NAMES.HASH),
-    jsonIndex: ({ random }) => random.pick(NAMES.JSON),
-    alias: ({ random }) => random.pick(ALIASES),
-    group: ({ random }) => random.pick(['g1', 'g2']),
-    synonym: ({ random }) => random.pick([...WORDS, 'insect']),
-    prefix: ({ random }) => random.pick(PREFIXES),
-    ...constants({ tagField: PATHS.HASH.T, numberField: PATHS.HASH.N, wordField: PATHS.HASH.W }),
-    ...constants({ root: '$', vectorField: PATHS.HASH.V, tagPath: PATHS.JSON.T, numberPath: PATHS.JSON.N }),
-    ...constants({ wordPath: PATHS.JSON.W, vectorPath: PATHS.JSON.V, parameter: 'from' }),
-    // As slots, they keep their letter case.
-    ...constants({ columnT: '@T', columnN: '@N' }),
-    member: ({ random }) => random.pick(Object.values(PATHS.HASH)),
-    ms: ({ random }) => `${random.pick([5, 20, 20, 100, 1500, 1_000_000])}`,
+    ...DOCUMENT_SLOTS,
+    ...QUERY_SLOTS,
+    index: (draws) => drawIndex(draws, () => true),
+    textIndex: (draws) => drawIndex(draws, (one) => one.on === 'HASH' && fieldNamed(one, 'W') !== undefined),
+    vectorIndex: (draws) => drawIndex(draws, (one) => fieldNamed(one, 'V') !== undefined),
+    hashIndex: oneOf(...NAMES.HASH),
+    jsonIndex: oneOf(...NAMES.JSON),
+    alias: oneOf(...ALIASES),
+    group: oneOf('g1', 'g2'),
+    prefix: oneOf('', '{t}', '{t}', 's', 's', 's', '{t}s', 'search1', 'h'),
+    ...constants('field', { ...PATHS.HASH, Language: 'language', Score: 'score', Payload: 'payload' }),
+    ...constants('path', { ...PATHS.JSON, Language: '$.language', Score: '$.score', Payload: '$.payload' }),
+    pathT: oneOf(PATHS.JSON.T, PATHS.JSON.T, `${PATHS.JSON.T}[*]`),
+    pathN: oneOf(PATHS.JSON.N, PATHS.JSON.N, `${PATHS.JSON.N}[*]`),
+    pathV: oneOf(PATHS.JSON.V, '$.vectors[*]'),
+    // As slots, these keep their letter case.
+    ...constants('column', { T: '@T', N: '@N', V: '@V', C: '@C', Key: '@__key', Score: '@__score' }),
+    ...constants('', {
+      root: '$',
+      memberN: PATHS.JSON.N,
+      nameN: 'N',
+      nameG: 'G',
+      unit: 'km',
+      sound: 'dm:en',
+    }),
+    ...constants('', {
+      from: 'from',
+      fromValue: '$from',
+      wordName: 'word',
+      digitName: 'digit',
+      shapeName: 'shape',
+    }),
+    ...constants('', { open: '<<', close: '>>', sum: 'SUM' }),
+    vectorType: oneOf(...VECTOR_TYPES),
+    context: oneOf(0, 1, 2, 5, 20),
+    member: oneOf(
+      ...Object.values(PATHS.HASH),
+      PATHS.HASH.T,
+      PATHS.HASH.N,
+      PATHS.HASH.W,
+      'language',
+      'score',
+    ),
+    ms: oneOf(5, 20, 20, 100, 1500, 1_000_000),
     // A key that expires just after another waits for the next sweep, and searches meet it meanwhile.
     soonMs: ({ random }) => `${random.between(1, 30)}`,
-    digit: ({ random }) => `${random.below(6)}`,
-    number: (draws) => (draws.random.chance(UNFIT_PERMILLE) ? 'none' : draws.word('digit')),
-    tags: (draws) => some(draws, [...TAGS, ' Red'], 2).join(),
-    words: (draws) => some(draws, WORDS, 5).join(' '),
-    vector: (draws) => blobOf(drawVector(draws)),
-    document: drawDocument,
-    query: drawQuery,
-    word: ({ random }) => `@W:${random.pick(WORDS)}`,
-    nearest: (draws) => nearest(draws.random.pick([1, 2, 10]), draws.word('query')),
   },
   commands: [
     ...WRITES,
     ...TRANSFERS,
-    ...definitions('HASH', 'index:hashIndex', 'Field'),
-    ...definitions('JSON', 'index:jsonIndex', 'Path'),
+    ...definitions('HASH', 'index:hashIndex', 'field'),
+    ...definitions('JSON', 'index:jsonIndex', 'path'),
     write('FT.DROPINDEX index [DD]', dropIndex, ...TRAITS),
     write('(FT.ALIASADD|FT.ALIASUPDATE) alias index', moveAlias, ...TRAITS),
     write('FT.ALIASDEL alias', moveAlias, ...TRAITS),
     write('FT.SYNUPDATE index group synonym [synonym]', addSynonyms, ...TRAITS, 'newest'),
-    reading('FT.SYNDUMP index', ({ index }) => dumpOf(index.synonyms), 'newest'),
+    reading('FT.SYNDUMP index', synonymsReply, 'newest'),
+    read('FT._LIST', (_args, db) => indexesIn(db).map(({ name }) => name), ...TRAITS),
+    reading('FT.INFO index', infoReply),
+    reading('FT.TAGVALS index T', ({ documents }) =>
+      [...new Set(documents.flatMap(({ fields }) => fields.T.tags))].sort(),
+    ),
     reading(
-      'FT.SEARCH index:hashIndex query:word RETURN 1 W (HIGHLIGHT|SUMMARIZE FRAGS 1000 LEN 0) DIALECT 2',
-      searchMarked,
+      'FT.SEARCH index query [NOCONTENT] [WITHSCORES] [SORTBY N (ASC|DESC)] [LIMIT 0 count] DIALECT 2',
+      searchReply,
+    ),
+    reading(`FT.SEARCH index:vectorIndex query:nearest PARAMS 2 from origin ${NEAREST}`, searchReply),
+    reading(
+      `FT.SEARCH index query:fullQuery NOCONTENT WITHSCORES ${SCORING} ${WORDING} ${NARROWING} ${PARAMS} DIALECT 2`,
+      searchReply,
+    ),
+    reading(`FT.SEARCH index query:fullQuery ${SHOWING} ${PARAMS} DIALECT dialect`, searchReply),
+    reading(`FT.SEARCH index query:firstQuery ${SHOWING} ${WORDING} ${NARROWING}`, searchReply),
+    reading(
+      `FT.SEARCH index:textIndex query ${RETURN} (${HIGHLIGHT}|HIGHLIGHT FIELDS 1 textName|${SUMMARIZE} [${HIGHLIGHT}]) ${WORDING} DIALECT 2`,
+      searchReply,
       'newest',
     ),
-    read('FT._LIST', (_args, db) => indexesIn(db).map(({ name }) => name), ...TRAITS),
-    reading('FT.INFO index', infoOf),
-    reading('FT.TAGVALS index T', tagsOf),
-    reading('FT.SEARCH index query [NOCONTENT] [LIMIT 0 count] DIALECT 2', searchPlainly),
-    reading('FT.SEARCH index query NOCONTENT SORTBY N (ASC|DESC) [LIMIT 0 count] DIALECT 2', searchPlainly),
-    reading(`FT.SEARCH index query:nearest PARAMS 2 parameter vector ${NEAREST}`, searchNearest),
-    reading('FT.SEARCH index query:word NOCONTENT WITHSCORES DIALECT 2', searchWithScores),
-    reading(`FT.AGGREGATE index query ${GROUPS.replaceAll(/@(\w)/g, 'column$1')}`, aggregate),
+    reading(`FT.AGGREGATE index query ${GROUPS.replaceAll(/@(\w)/g, 'column$1')}`, aggregateReply),
+    reading(
+      `FT.AGGREGATE index query:fullQuery (${COMPUTED} [APPLY inexact AS E]
+        [SORTBY #(column [ASC|DESC] [column DESC]) [MAX count]|ADDSCORES [SORTBY 2 columnScore DESC]] ${LIMIT}) ${COUNTING}`,
+      aggregateReply,
+    ),
+    reading(
+      `FT.AGGREGATE index query:fullQuery (${COMPUTED} [[SORTBY 3 column DESC columnKey LIMIT offset count]]
+        GROUPBY #([textColumn] [otherColumn]|column) ${REDUCERS} [FILTER groupCondition] [[${REGROUPED}]]
+        [SORTBY #(groupColumn [ASC|DESC] [groupColumn])] ${LIMIT}) ${COUNTING}`,
+      aggregateReply,
+    ),
+    reading(
+      `FT.HYBRID index:vectorIndex (${SIDES} ${FUSION} [LOAD #(columnKey [columnScore] [columnT])]
+        [[SORTBY 2 columnN DESC|GROUPBY 1 columnN REDUCE COUNT 0 AS C]] [LIMIT offset count]) PARAMS 2 from origin`,
+      hybridReply,
+    ),
   ],
 };
 
 /** Reads that together show all that the index holds. */
-export function readsOfIndex({ name, fields }: SearchIndex): Words[] {
-  const search = (query: string): Words => [
+export function readsOfIndex({ name, definition }: Pick<SearchIndex, 'name' | 'definition'>): Words[] {
+  const search = (query: string, options = 'NOCONTENT'): Words => [
     'FT.SEARCH',
     name,
     query,
-    ...'NOCONTENT LIMIT 0 100 DIALECT 2'.split(' '),
+    ...`${options} LIMIT 0 100 DIALECT 2`.split(' '),
   ];
-  const neighbours = ['FT.SEARCH', name, nearest(10, '*'), 'PARAMS', '2', 'from', blobOf([1, 2, 3])];
+  const vector = fieldNamed(definition, 'V');
+  const origin = blobOf(
+    Array.from({ length: dimensionsOf(vector) }, (_none, at) => at + 1),
+    typeOf(vector),
+  );
   return [
-    ...(fields.includes('W') ? [search('@W:an*')] : []),
+    ...(fieldNamed(definition, 'W') ? [search('@W:an* | bee | runs', 'NOCONTENT WITHSCORES')] : []),
     search('*'),
     search('@N:[-inf 2]'),
-    search(`@T:{${TAGS[0]}}`),
+    search('@T:{red}'),
     ['FT.AGGREGATE', name, '*', ...GROUPS.split(' ')],
     ['FT.TAGVALS', name, 'T'],
     ['FT.INFO', name],
-    ...(fields.includes('V') ? [[...neighbours, ...NEAREST.split(' ')]] : []),
+    ...(vector
+      ? [['FT.SEARCH', name, nearest(10, '*'), 'PARAMS', '2', 'from', origin, ...NEAREST.split(' ')]]
+      : []),
   ];
 }
 
@@ -158,26 +248,34 @@ export function onFlushed(db: Database): void {
   if (!db.draft.isNested) for (const index of indexesIn(db)) catalogueOf(db.draft).delete(keyOf(index));
 }
 
-/** FT.ALTER adds only words: they fit any document, so the other fields answer the same while it reads the keys again. */
-function definitions(on: SearchIndex['on'], index: string, slot: 'Field' | 'Path'): Command[] {
-  const words = `word${slot} AS W TEXT NOSTEM`;
+/**
+ * FT.ALTER adds only the first text. It fits any document, and changes no other text's positions, so the other fields answer the
+ * same while the index reads the keys again.
+ */
+function definitions(on: Definition['on'], index: string, slot: 'field' | 'path'): Command[] {
   const create: Run = (args, db) => {
     if (find(args.one('index'), db)) throw new Refusal('Index already exists');
-    const fields = (['T', 'N', 'W', 'V'] as const).filter((field) => args.has(field));
-    const prefixes = args.has('PREFIX') ? args.all('prefix') : [''];
-    return save({ database: db.number, name: args.one('index'), on, prefixes, fields, aliases: [] }, db);
+    const definition = definitionOf(wordsAfterIndex(args));
+    return save({ database: db.number, name: args.one('index'), definition, aliases: [], synonyms: {} }, db);
   };
   const alter: Run = (args, db) => {
     const old = indexOf(args, db);
-    if (old.fields.includes('W')) throw new Refusal('Duplicate field');
-    return save({ ...old, fields: [...old.fields, 'W'] }, db);
+    if (fieldNamed(old.definition, 'W')) throw new Refusal('Duplicate field');
+    const fields = [...old.definition.fields, ...fieldsOf(new Reader(wordsAfterIndex(args).slice(2)))];
+    return save({ ...old, definition: { ...old.definition, fields, isAltered: true } }, db);
   };
-  const vector = `vector${slot} AS V ${VECTOR}`;
-  const scope = `ON ${on} [PREFIX #(prefix [prefix])] STOPWORDS 0`;
-  const schema = `tag${slot} AS T TAG number${slot} AS N NUMERIC [SORTABLE] (${words}|[${words}]|[${words}]) (${vector}|[${vector}])`;
+  const text = (name: string): string =>
+    `${slot}${name} AS ${name} TEXT [NOSTEM] [[WEIGHT weight]] [[PHONETIC sound]] [INDEXEMPTY] [INDEXMISSING] [SORTABLE]`;
+  const vector = `${slot}V AS V VECTOR (FLAT|HNSW) 6 ${VECTOR_SIZES[on]} DISTANCE_METRIC (L2|COSINE|IP) [INDEXMISSING]`;
+  const options = `[PREFIX #(prefix [prefix])] [STOPWORDS #[stopWord [stopWord]]] [[FILTER indexFilter]] [[LANGUAGE language]]
+    [[LANGUAGE_FIELD ${slot}Language]] [[SCORE score]] [[SCORE_FIELD ${slot}Score]] [PAYLOAD_FIELD ${slot}Payload] [[NOFREQS|NOFREQS|NOHL]]`;
+  const texts = `${text('W')} [${text('X')}]`;
+  const schema = `${slot}T AS T TAG [[SEPARATOR ;]] [[CASESENSITIVE]] [INDEXEMPTY] [INDEXMISSING|INDEXMISSING|[NOINDEX]] [SORTABLE [UNF]]
+    ${slot}N AS N NUMERIC [INDEXMISSING|INDEXMISSING|[NOINDEX]] [SORTABLE] (${texts}|${texts}|[${texts}]) (${vector}|[${vector}])
+    [${slot}G AS G GEO [INDEXMISSING]] [${slot}S AS S GEOSHAPE (FLAT|[SPHERICAL])]`;
   return [
-    write(`FT.CREATE ${index} ${scope} SCHEMA ${schema}`, create, ...TRAITS),
-    write(`FT.ALTER ${index} SCHEMA ADD ${words}`, alter, ...TRAITS),
+    write(`FT.CREATE ${index} ON ${on} ${options} SCHEMA ${schema}`, create, ...TRAITS),
+    write(`FT.ALTER ${index} SCHEMA ADD ${text('W')}`, alter, ...TRAITS),
   ];
 }
 
@@ -194,10 +292,38 @@ function dropIndex(args: Arguments, db: Database): Expected {
 }
 
 function addSynonyms(args: Arguments, db: Database): Expected {
-  const index = indexOf(args, db);
-  return save(
-    { ...index, synonyms: withSynonyms(index.synonyms, args.one('group'), args.all('synonym')) },
-    db,
+  const [index, group] = [indexOf(args, db), args.one('group')];
+  const words = [...new Set([...(index.synonyms[group] ?? []), ...args.all('synonym')])];
+  return save({ ...index, synonyms: { ...index.synonyms, [group]: words } }, db);
+}
+
+function synonymsReply({ index: { synonyms } }: Scan): Expected {
+  const groups = Object.keys(synonyms).sort();
+  const words = [...new Set(Object.values(synonyms).flat())];
+  return pairsInAnyOrder(
+    words.map((word) => [word, groups.filter((group) => synonyms[group].includes(word))]),
+  );
+}
+
+/** The counts are exact once the index has read the keys that were there before it. */
+function infoReply({ index, documents, skipped }: Scan): Expected {
+  const named = { index_name: index.name, aliases: index.aliases };
+  const counted = {
+    ...named,
+    num_docs: documents.length,
+    skipped_documents: skipped.length,
+    ...(skipped.length <= SKIPPED_KEYS_MAX && { skipped_keys: skipped.map((key) => [key, ANY_ANSWER]) }),
+  };
+  return new Matcher(
+    () => `${JSON.stringify(counted)} among others`,
+    (reply) => {
+      const info = Object.fromEntries(groupsOf(Array.isArray(reply) ? reply : [], 2));
+      // The last release counts as failures only the documents that are skipped now.
+      info.skipped_documents ??= info.hash_indexing_failures;
+      return Object.entries(info.indexing === 1 ? named : counted).every(([name, value]) =>
+        matches(value, info[name]),
+      );
+    },
   );
 }
 
@@ -214,15 +340,22 @@ function moveAlias(args: Arguments, db: Database): Expected {
 
 function reading(
   syntax: string,
-  answer: (found: Scan, args: Arguments) => Expected,
+  answer: (found: Scan, words: Words) => Expected,
   ...traits: Trait[]
 ): Command {
-  return read(
-    syntax,
-    (args, db) => answer(scan(indexOf(args, db), searchedIn(db)), args),
-    ...TRAITS,
-    ...traits,
-  );
+  const run: Run = (args, db) => {
+    try {
+      return answer(scan(indexOf(args, db), searchedIn(db)), wordsAfterIndex(args));
+    } catch (error) {
+      if (error !== UNDECIDED) throw error;
+      return ANY_ANSWER;
+    }
+  };
+  return read(syntax, run, ...TRAITS, ...traits);
+}
+
+function wordsAfterIndex({ list }: Arguments): Words {
+  return list.slice(2).map(({ word }) => word);
 }
 
 function searchedIn(db: Database): Stored[] {
@@ -264,51 +397,21 @@ function redrawn({ commands }: Family, start: string, syntax: string): Command {
   return { ...command, syntax };
 }
 
-function constants(words: Readonly<Record<string, string>>): Family['slots'] {
-  return Object.fromEntries(Object.entries(words).map(([slot, word]) => [slot, () => word]));
+function constants(prefix: string, words: Readonly<Record<string, string>>): Family['slots'] {
+  return Object.fromEntries(Object.entries(words).map(([slot, word]) => [prefix + slot, () => word]));
 }
 
-function some({ random }: Draws, words: readonly string[], most: number): string[] {
-  return Array.from({ length: random.between(1, most) }, () => random.pick(words));
-}
-
-/** Mostly a name that the database has. */
-function drawIndex({ random, db }: Draws): string {
-  const known = (db ? indexesIn(db) : []).flatMap(({ name, aliases }) => [name, ...aliases]);
+/** Mostly a name that the database has, of an index that suits the command and has documents. */
+function drawIndex(draws: Draws, suits: (definition: Definition) => boolean): string {
+  const { random, db } = draws;
+  const records = db?.all() ?? [];
+  const all = (db ? indexesIn(db) : []).map((index) => scan(index, records));
+  const suited = all.filter(({ index }) => suits(index.definition));
+  const filled = random.chance(900) ? suited.filter(({ documents }) => documents.length > 0) : [];
+  const among = random.chance(970) ? [filled, suited, all].find(({ length }) => length > 0) : undefined;
+  const found = among && random.pick(among);
+  onIndexDrawn(draws, found);
   return random.pick(
-    known.length > 0 && random.chance(950) ? known : [...NAMES.HASH, ...NAMES.JSON, ...ALIASES],
+    found ? [found.index.name, ...found.index.aliases] : [...NAMES.HASH, ...NAMES.JSON, ...ALIASES],
   );
-}
-
-function drawVector({ random }: Draws): number[] {
-  return Array.from({ length: DIMENSIONS }, () => random.between(-3, 3));
-}
-
-function drawDocument(draws: Draws): string {
-  const { random } = draws;
-  const digit = (): number => Number(draws.word('digit'));
-  const members = Object.entries({
-    a: random.pick([random.pick(TAGS), some(draws, TAGS, 3)]),
-    n: random.chance(UNFIT_PERMILLE) ? 'none' : random.pick([digit(), digit(), [digit(), digit()]]),
-    text: draws.word('words'),
-    V: drawVector(draws),
-  });
-  return JSON.stringify(Object.fromEntries(members.filter(() => random.chance(850))));
-}
-
-function drawQuery(draws: Draws): string {
-  const { random } = draws;
-  if (random.chance(200)) return '*';
-  const clause = (): string => {
-    const least = random.below(5);
-    const range = random.pick([`${least} ${least + random.below(3)}`, `-inf ${least}`, `${least} +inf`]);
-    const word = random.pick([...WORDS, 'an*']);
-    const term = random.pick([`@T:{${some(draws, TAGS, 2).join('|')}}`, `@N:[${range}]`, `@W:${word}`]);
-    return `(${random.chance(250) ? '-' : ''}${term})`;
-  };
-  return Array.from({ length: random.pick([1, 1, 2]) }, clause).join(random.pick([' ', ' | ']));
-}
-
-function nearest(count: number, filter: string): string {
-  return `${filter === '*' ? filter : `(${filter})`}=>[KNN ${count} @V $from AS D]`;
 }

@@ -1,0 +1,66 @@
+/** What FT.CREATE and FT.ALTER define. */
+import { type Options, Reader } from './search_options.ts';
+
+export interface Field {
+  readonly name: string;
+  readonly path: string;
+  /** Such as `TAG`. */
+  readonly type: string;
+  readonly options: Options;
+}
+
+export interface Definition {
+  readonly on: 'HASH' | 'JSON';
+  readonly prefixes: readonly string[];
+  readonly stopWords: readonly string[];
+  readonly options: Options;
+  readonly fields: readonly Field[];
+  /** The model does not know when the index has read its documents again. */
+  readonly isAltered?: true;
+}
+
+/** By a group's name, its words. */
+export type Synonyms = Readonly<Record<string, readonly string[]>>;
+
+export interface SearchIndex {
+  readonly database: number;
+  readonly name: string;
+  readonly definition: Definition;
+  readonly aliases: readonly string[];
+  readonly synonyms: Synonyms;
+}
+
+const STOP_WORDS =
+  'a an and are as at be but by for if in into is it no not of on or such that the their then there these they this to was will with';
+
+/** @param words Those after the index's name. */
+export function definitionOf(words: readonly string[]): Definition {
+  const reader = new Reader(words);
+  const options = reader.options(() => reader.take('SCHEMA'));
+  return {
+    on: options.ON?.[0] === 'JSON' ? 'JSON' : 'HASH',
+    prefixes: options.PREFIX ?? [''],
+    stopWords: options.STOPWORDS ?? STOP_WORDS.split(' '),
+    options,
+    fields: fieldsOf(reader),
+  };
+}
+
+/** Each field has `AS`. A vector's algorithm and its number of attributes count as options. */
+export function fieldsOf(reader: Reader): Field[] {
+  const fields: Field[] = [];
+  while (reader.peek() !== undefined) {
+    const [path, name = path, type] = [reader.next(), reader.after('AS'), reader.next()];
+    fields.push({ name, path, type, options: reader.options(() => reader.peek(1) === 'AS') });
+  }
+  return fields;
+}
+
+export function fieldNamed({ fields }: Definition, name: string): Field | undefined {
+  return fields.find((field) => field.name === name);
+}
+
+/** The words of the groups that have the word. */
+export function synonymsOf(synonyms: Synonyms, word: string): string[] {
+  return [...new Set(Object.values(synonyms).flatMap((words) => (words.includes(word) ? words : [])))];
+}
