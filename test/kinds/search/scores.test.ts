@@ -36,6 +36,17 @@ it('words without a sound do not sound alike in a highlight', () => {
   client.ask('DEL code');
 });
 
+it("the distance between a word's synonyms does not count, also where no document has the word", () => {
+  client.pipeline('FT.CREATE pets PREFIX 1 pet SCHEMA t TEXT', 'FT.SYNUPDATE pets g ant bee cat', [
+    'HSET',
+    'pet',
+    't',
+    'bee x y cat',
+  ]);
+  expect(client.ask('FT.SEARCH pets ant NOCONTENT WITHSCORES SCORER TFIDF')).toEqual([1, 'pet', '2']);
+  client.ask('DEL pet');
+});
+
 it('NOSTOPWORDS seeks a stop word too', () =>
   expect(['', 'NOSTOPWORDS'].map((option) => keys('the joy', option))).toEqual(['k3', '']));
 

@@ -20,7 +20,7 @@ import { Expansion } from './expansion.ts';
 import { billShown } from './hidden.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
 import { EmptyTextMatcher, ListMatcher, WordMatcher } from './list_matchers.ts';
-import { END, type Matcher, PatternUnion, unionOf } from './matchers.ts';
+import { END, type Matcher, PatternUnion, Union, unionOf } from './matchers.ts';
 import type { Scorer } from './scorer.ts';
 import { synonymsOf } from './synonyms.ts';
 
@@ -126,7 +126,8 @@ export class Lists {
       yield* this.#eachWord(List.Sound, { is: 'equal', text: soundOf(pattern.text) }, all.ordinals, add);
     this.#holdPlain(words, sought + Number(isSounded));
     const synonyms = hasSynonyms(expander) ? yield* this.#synonyms(pattern.text, all) : null;
-    return unionOf(view.reading, synonyms === null ? words : [...words, synonyms]);
+    // The synonyms stay one part also where the word has no list, since the older scorers measure the distance between parts.
+    return synonyms === null ? unionOf(view.reading, words) : new Union(view.reading, [...words, synonyms]);
   }
 
   emptyText(fields: Fields): Matcher {
