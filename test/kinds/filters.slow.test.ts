@@ -2,7 +2,6 @@
 import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { setTinySizes } from '../../src/base/sizes.ts';
-import { commandsOf } from '../../src/changes/stream/event_commands.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { chunkRange } from '../../src/kinds/collection/chunk.ts';
 import type { ChunkArray } from '../../src/kinds/collection/chunk_array.ts';
@@ -14,7 +13,7 @@ import { itemsOf } from '../../src/kv/requests/division.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { finish } from '../../src/kv/work.ts';
 import { translate } from '../../src/tools/exchange/follow/translate.ts';
-import { ByteClient, ChangesRig } from '../backup/changes_rig.ts';
+import { ByteClient } from '../backup/changes_rig.ts';
 import { ShardRig } from '../shards/rig.ts';
 import { BLOOM_DUMP, CUCKOO_DUMP } from './filter_dumps.ts';
 import { loneMachine } from './lone_machine.ts';
@@ -107,23 +106,6 @@ describe.each([
     }
     expect(dumpOf(client, 'loaded')).toEqual(dumpOf(client, 'r'));
     expect(client.ask([[`${prefix}.MEXISTS`, 'loaded', ...held]])).toEqual([held.map(() => 1)]);
-  });
-
-  it('is copied by the change stream while it grows and shrinks', () => {
-    const rig = new ShardRig(1);
-    const [client, changes, copy] = [
-      new ByteClient(rig),
-      new ChangesRig(rig).start(),
-      new ByteClient(new ShardRig(1)),
-    ];
-    for (const command of commands) client.ask([command]);
-    for (const event of changes.take().filter((one) => one.op !== 'drop'))
-      copy.ask(
-        commandsOf(event, (atMs) => atMs).map((words) =>
-          words.map((word) => Buffer.from(word).toString('latin1')),
-        ),
-      );
-    expect(dumpOf(copy, 'k')).toEqual(dumpOf(client, 'k'));
   });
 
   it('refuses a head that is none, and bytes after its end', () => {

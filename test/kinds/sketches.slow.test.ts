@@ -1,12 +1,9 @@
 /** T-digests, count-min sketches and top-k lists. The expected answers and the payloads are those of Redis 8.8. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { SimRandom } from '../../sim/env/random.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
-import type { KeyEvent } from '../../src/changes/stream/event.ts';
-import { commandsOf } from '../../src/changes/stream/event_commands.ts';
 import { sortNodes } from '../../src/kinds/t_digest/sort_nodes.ts';
 import { finish } from '../../src/kv/work.ts';
-import { ByteClient, ChangesRig } from '../backup/changes_rig.ts';
+import { ByteClient } from '../backup/changes_rig.ts';
 import { keyIn, ShardRig } from '../shards/rig.ts';
 import { loneMachine } from './lone_machine.ts';
 
@@ -194,49 +191,6 @@ it('a new key sends the event `new`, as in Redis', () => {
   listener.ask('SUBSCRIBE __keyevent@0__:new\r\n');
   client.pipeline('CMS.INITBYDIM k1 1 1', 'TOPK.RESERVE k2 1', 'TDIGEST.CREATE k3', 'TDIGEST.MERGE k4 1 k3');
   expect(listener.ask('PING\r\n').match(/k\d/g)).toEqual(['k1', 'k2', 'k3', 'k4']);
-});
-
-it('the commands of the change stream keep a copy equal', () => {
-  setTinySizes(TINY);
-  const rig = new ShardRig(1);
-  const [client, changes, random] = [
-    new ByteClient(rig),
-    new ChangesRig(rig).start(),
-    new SimRandom('sketches'),
-  ];
-  const number = () => random.below(12);
-  const draws = [
-    (key: string) => `TDIGEST.CREATE d${key} COMPRESSION 2`,
-    (key: string) => `TDIGEST.ADD d${key} ${each(1 + number(), number)}`,
-    (key: string) => `TDIGEST.ADD d${key} ${number()}`,
-    (key: string) => random.pick([`TDIGEST.MERGE d${key} 1 d0`, `TDIGEST.RESET d${key}`]),
-    (key: string) => `CMS.INITBYDIM c${key} 9 2`,
-    (key: string) => random.pick([`CMS.INCRBY c${key} ${number()} ${number()}`, `CMS.MERGE c${key} 2 c0 c1`]),
-    (key: string) => `TOPK.RESERVE t${key} ${2 + 4 * Number(key)} 4 2 0.9`,
-    (key: string) => `TOPK.ADD t${key} ${each(6, number)}`,
-    () => random.pick(['RENAME t0 t1', 'COPY t1 t0 REPLACE', 'RENAME d0 d1']),
-  ];
-  const reads = ['0', '1'].flatMap((key) =>
-    [
-      `TDIGEST.GETSTATE d${key}`,
-      `DUMP c${key}`,
-      `DUMP t${key}`,
-      `TOPK.QUERY t${key} ${each(12, (at) => at)}`,
-    ].map((line) => line.split(' ')),
-  );
-  const copy = new ByteClient(new ShardRig(1));
-  for (let round = 0; round < 12; round++) {
-    client.ask(
-      Array.from({ length: 25 }, () =>
-        random
-          .pick(draws)(`${random.below(2)}`)
-          .split(' '),
-      ),
-    );
-    const events = changes.take() as KeyEvent[];
-    copy.ask(events.flatMap((event) => commandsOf(event, (atMs) => atMs)).map((words) => words.map(textOf)));
-    expect(copy.ask(reads)).toEqual(client.ask(reads));
-  }
 });
 
 it.each([

@@ -1,22 +1,14 @@
 /** Dictionaries of suggestions. */
-import * as fc from 'fast-check';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Draft, type Records, TIMELESS } from '../../sim/database/model/database.ts';
-import { execute } from '../../sim/database/model/execute.ts';
-import { describe as describeReply, matches, type Reply } from '../../sim/database/model/reply.ts';
-import { setTinySizes } from '../../src/base/sizes.ts';
-import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { Reply } from '../../sim/database/model/reply.ts';
+import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { repairCollections } from '../../src/kinds/repair_collections.ts';
 import { Dictionary } from '../../src/kinds/suggestions/dictionary.ts';
 import { keysIn, memberRange } from '../../src/kv/records/collections.ts';
-import { Reading } from '../../src/kv/records/reading.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
-import { runs } from '../long.ts';
 import { keyIn, ShardRig } from '../shards/rig.ts';
 import { loneMachine } from './lone_machine.ts';
 import { DUMP_OF_REDIS } from './suggestions_dump.ts';
-
-afterEach(() => setTinySizes([]));
 
 function plain(result: Result): Reply {
   if (result.type === 'list') return result.items.map(plain);
@@ -27,50 +19,6 @@ function plain(result: Result): Reply {
       ? `${result.value}`
       : expect.fail(JSON.stringify(result));
 }
-
-it('answers as a scan of all suggestions would, while its blocks split and merge', async () => {
-  setTinySizes(['suggestion-block-items']);
-  const text = fc.string({ unit: fc.constantFrom(...'abcA'), minLength: 1, maxLength: 5 });
-  const entries = fc.array(fc.tuple(text, fc.integer({ min: -3, max: 9 })), {
-    minLength: 150,
-    maxLength: 250,
-  });
-  await fc.assert(
-    fc.property(fc.noShrink(fc.noBias(entries)), (added) => {
-      const { run, store, machine } = loneMachine();
-      let records: Records = new Map();
-      const check = (line: string): void => {
-        const draft = new Draft(records, TIMELESS);
-        const [expected, reply] = [
-          execute({ database: 1, action: line.split(' ') }, draft, 'one'),
-          plain(run(line)),
-        ];
-        records = draft.records();
-        if (!matches(expected, reply))
-          expect.fail(`${line}: ${describeReply(reply)}, not ${describeReply(expected)}`);
-      };
-      const lines = [
-        ...added.map(
-          ([one, weight], at) => `FT.SUGADD d ${one} ${weight}${['', ' INCR', ' PAYLOAD p'][at % 3]}`,
-        ),
-        ...added.map(([one]) => `FT.SUGDEL d ${one}`),
-      ];
-      const heights = lines.map((line, at) => {
-        check(line);
-        const prefix = added[(7 * at) % added.length][0].slice(0, at % 5);
-        check(`FT.SUGGET d ${prefix}${at % 2 ? ' FUZZY' : ''} MAX ${1 + (at % 7)} WITHSCORES WITHPAYLOADS`);
-        const dictionary = Dictionary.open(new Reading(store, machine.state, null).keys, {
-          bucket: 'b',
-          key: utf8('d'),
-        });
-        expect(at % 10 > 0 || dictionary.isSound()).toBe(true);
-        return dictionary.height;
-      });
-      expect([Math.max(...heights) >= 3, plain(run('EXISTS d'))]).toEqual([true, 0]);
-    }),
-    { numRuns: runs(2) },
-  );
-});
 
 it.each([
   ['equal', () => 1],

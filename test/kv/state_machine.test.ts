@@ -9,7 +9,6 @@ import type { PointWrite, Read, Request } from '../../src/kv/requests/request.ts
 import type { Result } from '../../src/kv/requests/result.ts';
 import { decodeResult, encodeResult } from '../../src/kv/requests/result_codec.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
-import { runs } from '../long.ts';
 import { Rig, TINY } from '../lsm/rig.ts';
 
 const bucket = fc.constantFrom('default', 'orders', 'a', 'aa', 'ü', 'z'.repeat(255));
@@ -141,46 +140,6 @@ describe('forwarded requests and results', () => {
 });
 
 describe('the state machine', () => {
-  it('answers like a model with one map per bucket', async () => {
-    await fc.assert(
-      fc.property(fc.array(write, { maxLength: 40 }), fc.boolean(), (writes, wanted) => {
-        const rig = new Rig('state machine');
-        const machine = new StateMachine(rig.open(TINY));
-        const model = new Map<string, Map<string, Uint8Array>>();
-        for (const [at, one] of writes.entries()) {
-          const keys = model.get(one.bucket) ?? new Map<string, Uint8Array>();
-          model.set(one.bucket, keys);
-          const result = machine.apply(at + 1, encodeWrite(one, 0), wanted ? 'wanted' : 'not-wanted');
-          if (one.type === 'set') {
-            keys.set(one.key.join(), one.value);
-            expect(result).toEqual(wanted ? { type: 'ok' } : null);
-          } else {
-            const removed = one.keys.filter((name) => keys.delete(name.join())).length;
-            expect(result).toEqual(wanted ? { type: 'count', count: removed } : null);
-          }
-          rig.steps(at % 4);
-        }
-        for (const [name, keys] of model) {
-          for (const [text, value] of keys) {
-            const found = read(machine, {
-              type: 'get',
-              bucket: name,
-              key: Uint8Array.from(text === '' ? [] : text.split(','), Number),
-            });
-            expect(found.type === 'value' && found.value?.join()).toBe(value.join());
-          }
-          expect(read(machine, { type: 'count', bucket: name })).toEqual({ type: 'count', count: keys.size });
-        }
-        const names = new Set([
-          'default',
-          ...[...model].filter(([, keys]) => keys.size > 0).map(([name]) => name),
-        ]);
-        expect(read(machine, { type: 'list-buckets' })).toEqual({ type: 'names', names: [...names].sort() });
-      }),
-      { numRuns: runs(100) },
-    );
-  });
-
   it('keeps the keys of different buckets apart, whatever their bytes', () => {
     const rig = new Rig('buckets');
     const machine = new StateMachine(rig.open(TINY));

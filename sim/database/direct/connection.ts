@@ -5,7 +5,7 @@
 import { Rights } from '../../../src/access/rights.ts';
 import { applyRules, DEFAULT_USER } from '../../../src/access/user.ts';
 import { ReplyReader } from '../../../src/client/reply_reader.ts';
-import { isAdministration, isStep, isWrite } from '../../../src/kv/operations/operation.ts';
+import { isAdministration, isPoint, isStep, isWrite } from '../../../src/kv/operations/operation.ts';
 import { inPiecesIfLong } from '../../../src/kv/reads/long_answer.ts';
 import { type Request as Asked, isEvaluated } from '../../../src/kv/requests/request.ts';
 import type { Result } from '../../../src/kv/requests/result.ts';
@@ -58,6 +58,13 @@ export class Connection {
     this.#host = host;
   }
 
+  /** Sends one command as it is. */
+  *ask(database: number, words: Words): Task<Reply> {
+    const outcome = yield* this.send([words], { database, action: words }, {});
+    if (outcome === null) throw new Error(`${words[0]} needs a node`);
+    return outcome.reply;
+  }
+
   /** Returns null if only a node can answer one of the commands. */
   *send(commands: readonly Words[], request: Request, manner: Manner): Task<Outcome | null> {
     const call = this.#takeAll(commands, request, manner);
@@ -67,8 +74,11 @@ export class Connection {
       return { reply: yield* this.#write(call, null, style), result: null, isWrite: false };
     const [host, asked] = [this.#host, call.request];
     if (isAdministration(asked)) return null;
+    const divided = manner.isDivided && isPoint(asked) ? yield* host.divide(asked, manner) : null;
     let result: Result;
-    if (isEvaluated(asked)) result = takeCursors(asked, yield* host.evaluate(asked, manner), host.cursors);
+    if (divided !== null) result = divided;
+    else if (isEvaluated(asked))
+      result = takeCursors(asked, yield* host.evaluate(asked, manner), host.cursors);
     else result = yield* isWrite(asked) ? host.write(asked, manner) : host.read(asked);
     return {
       reply: yield* this.#write(call.replyTo(result), result, style),

@@ -3,8 +3,8 @@ import { DEFAULT_JOURNAL_LIMITS } from '../../../src/kv/changes/journal.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { drawTinySizes } from '../../env/tiny_sizes.ts';
 import type { Request } from '../model/request.ts';
-import type { Player } from './player.ts';
-import type { Manner, PlainStep, Setup, Step } from './steps.ts';
+import type { Referee } from './referee.ts';
+import type { Manner, PlainStep, Route, Setup, Step } from './steps.ts';
 import type { Workload } from './workloads.ts';
 
 /** The rates that a run chooses from, for each request and in thousandths, and what is drawn then. */
@@ -31,6 +31,8 @@ const STEPS: readonly Rated<Step[]>[] = [
   [[0, 3, 10], (random) => plain(random.pick(['kill', 'power loss']), 'read all', 'sweep')()],
   [[0, 20, 100], (random) => [{ is: 'feed', limit: random.pick([1, 3, 100, 100]) }]],
   [[0, 30], plain('checked read')],
+  [[0, 10], (random) => [{ is: 'scan all', count: random.pick([1, 2, 7, 50]) }]],
+  [[0, 10, 40], (random) => [{ is: 'copy', by: random.pick<Route>(['DUMP', 'EXPORT', random.below(40)]) }]],
   [[5], plain('new session')],
   [[20, 150], (random) => [{ is: 'repeat', back: random.below(4) }]],
 ];
@@ -45,6 +47,7 @@ const MANNERS: readonly Rated<Manner>[] = [
   [[0, 0, 100], (random) => ({ failsAfter: random.below(random.pick([4, 4, 30])) })],
   [[100, 700], () => ({ isDecoded: true })],
   [[0, 100], () => ({ isOnThread: true })],
+  [[0, 500], () => ({ isDivided: true })],
   [[0, 200], (random) => ({ skips: random.pick([62, 63]) })],
 ];
 
@@ -74,11 +77,12 @@ export function drawSetup(random: SimRandom): Setup {
       inlineWorkMax: random.pick([0, 750_000]),
     },
     sendsEvents: random.chance(300),
+    derivesChanges: random.chance(200),
   };
 }
 
 /** Each step must be played before the next is drawn, since requests are drawn for the model's state. */
-export function* drawSteps(random: SimRandom, workload: Workload, player: Player): Iterable<Step> {
+export function* drawSteps(random: SimRandom, workload: Workload, referee: Referee): Iterable<Step> {
   const [steps, manners] = [withRates(STEPS, random), withRates(MANNERS, random)];
   const stepOf = (request: Request): Step => {
     const step: Step = { is: 'request', request };
@@ -87,7 +91,7 @@ export function* drawSteps(random: SimRandom, workload: Workload, player: Player
   };
   yield { is: 'new session' };
   for (;;) {
-    for (const request of workload(player.isWatching)) yield stepOf(request);
+    for (const request of workload(referee.watched.length > 0)) yield stepOf(request);
     for (const [permille, draw] of steps) if (random.chance(permille)) yield* draw(random);
   }
 }

@@ -5,12 +5,21 @@
  * Whatever may pause is a `Task`, so that the run can put other steps between its slices.
  */
 import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
+import { slotOf } from '../../../src/codec/slots.ts';
 import { VectorIndexes } from '../../../src/kinds/vector_set/indexes.ts';
 import type { EntryToApply, ForkWrites } from '../../../src/kv/adopt.ts';
-import { evaluate, type Interpreter, resultOfEffects } from '../../../src/kv/evaluation/evaluation.ts';
+import {
+  evaluate,
+  type Interpreter,
+  resultOfEffects,
+  type ScriptEnding,
+  type ScriptStore,
+} from '../../../src/kv/evaluation/evaluation.ts';
+import { keysOf } from '../../../src/kv/operations/operation.ts';
 import { decodeToApply, encodeWrite, withTimeOf } from '../../../src/kv/operations/write_codec.ts';
 import { OK } from '../../../src/kv/requests/answers.ts';
-import type { Evaluated, Read, Write } from '../../../src/kv/requests/request.ts';
+import { crossSlot, type Division, isCrossSlot } from '../../../src/kv/requests/division.ts';
+import type { Evaluated, Point, Read, Write } from '../../../src/kv/requests/request.ts';
 import { hasReason, type Result } from '../../../src/kv/requests/result.ts';
 import { isWork, Slices } from '../../../src/kv/slices.ts';
 import { StateDigest } from '../../../src/kv/state_digest.ts';
@@ -26,6 +35,8 @@ import type { Done } from '../../../src/replica/replica_options.ts';
 import { decideGuards, hasMissingGuards } from '../../../src/replica/watch_guards.ts';
 import { WriteAnswers } from '../../../src/replica/write_answers.ts';
 import { luaInterpreter } from '../../../src/script/interpreter.ts';
+import { withoutStaging } from '../../../src/server/cluster/transactions/locked_shards.ts';
+import { divide } from '../../../src/server/cluster/transactions/transaction_plan.ts';
 import { COMMAND_TABLE } from '../../../src/server/features/command_table.ts';
 import { CursorTable } from '../../../src/server/features/cursors/cursor_table.ts';
 import { SimRandom } from '../../env/random.ts';
@@ -48,6 +59,7 @@ export interface Group {
 
 export const LIMITS = { ...DEFAULT_LIMITS, commonRevision: () => PEER_REVISION };
 const DIRECTORY = '/store';
+const EMPTY = new Uint8Array(0);
 const RESIDENT_BYTES = 1 << 20;
 /** A tick indexes at least one key. */
 const INDEXING_TICKS_MAX = 1000;
@@ -149,19 +161,37 @@ export class Host {
     }
   }
 
-  *evaluate(request: Evaluated, manner: Manner): Task<Result> {
+  *evaluate(request: Evaluated, manner: Manner, interpret = this.#interpret): Task<Result> {
     if (this.isWriting) yield 'after the open write';
     this.isWriting = true;
     let result: Result | null = null;
     while (result === null) {
       try {
-        result = yield* this.#evaluate(this.#decided(request), manner);
+        result = yield* this.#evaluate(this.#decided(request), manner, interpret);
       } catch (error) {
         if (!(error instanceof InjectedFailure)) throw error;
       }
     }
     this.isWriting = false;
     return result;
+  }
+
+  /** Executes the parts of a command like those of a script. Returns null if its keys share a slot, or must do so. */
+  *divide(point: Point, manner: Manner): Task<Result | null> {
+    const slots = new Set(keysOf(point).map(({ key }) => slotOf(key)));
+    if (slots.size < 2 || point.type === 'watch') return null;
+    const script = {
+      type: 'script',
+      bucket: point.bucket,
+      keys: [],
+      source: EMPTY,
+      args: [],
+      mode: 'write',
+    } as const;
+    const result = yield* this.evaluate(script, manner, (_script, store) =>
+      callParts(divide(point, slotOf), store),
+    );
+    return 'message' in result && isCrossSlot(result.message) ? null : result;
   }
 
   /** Empties the resident set, by records that take all of its room. */
@@ -180,13 +210,13 @@ export class Host {
     }
   }
 
-  *#evaluate(request: Evaluated, manner: Manner): Task<Result> {
+  *#evaluate(request: Evaluated, manner: Manner, interpret: Interpreter): Task<Result> {
     const { log, wallMs: timeMs } = this.#group;
     const needsTime = this.machine.mayMeetDue(timeMs);
     const started = evaluate(this.machine, request, {
       index: log.length + 1,
       timeMs,
-      interpret: this.#interpret,
+      interpret,
       clock: this.#computer.clock,
       limits: DEFAULT_SCRIPT_LIMITS,
     });
@@ -249,6 +279,26 @@ export class Host {
       this.#writeAnswers.release();
       store.abandonEntry();
       machine.abandonEntry();
+    }
+  }
+}
+
+/** Follows `src/server/cluster/transactions/locked_shards.ts`. */
+function* callParts(first: Division, store: ScriptStore): Work<ScriptEnding> {
+  for (let division = first; ;) {
+    const results: Result[] = [];
+    for (const part of division.parts) {
+      // It would delete its copies of the other keys, which here are those keys themselves.
+      if (part.type === 'write-with-copies') return { end: 'failed', result: crossSlot('copies') };
+      const started = store.call(part);
+      const result = isWork(started) ? yield* started : started;
+      if ('message' in result) return { end: 'failed', result };
+      results.push(result);
+    }
+    if ('next' in division) division = withoutStaging(division.next(results));
+    else {
+      const result = division.join(results);
+      return { end: 'message' in result ? 'failed' : 'returned', result };
     }
   }
 }

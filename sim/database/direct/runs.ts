@@ -27,7 +27,7 @@ export function playDrawn(
   mark = NO_MARK,
 ): Played {
   return play(drawSetup(random), mark, function* (player) {
-    for (const step of drawSteps(random, makeWorkload(random, player.latest), player)) {
+    for (const step of drawSteps(random, makeWorkload(random, player.referee.latest), player.referee)) {
       if (player.checked >= commands) return;
       yield step;
     }
@@ -42,7 +42,6 @@ function play(setup: Setup, mark: Mark, stepsFor: (player: Player) => Iterable<S
   const steps: Step[] = [];
   try {
     using player = new Player(setup, mark);
-    player.begin();
     for (const step of stepsFor(player)) {
       steps.push(step);
       player.play(step);

@@ -16,6 +16,8 @@ export interface Setup {
   readonly digestWindowEntries: number;
   readonly vectors: VectorTuning;
   readonly sendsEvents: boolean;
+  /** The second replica derives the change stream. */
+  readonly derivesChanges: boolean;
 }
 
 /** How a request is sent and executed. None of it may change the answer. */
@@ -36,6 +38,8 @@ export interface Manner {
   /** Its entry is decoded and executed, as a follower does. A leader uses the request, or the records of a script's run. */
   readonly isDecoded?: true;
   readonly isOnThread?: true;
+  /** A command of several keys is divided as if each slot were a shard. */
+  readonly isDivided?: true;
   /** In a session, its number skips so many. */
   readonly skips?: number;
 }
@@ -50,7 +54,12 @@ export type Step =
   /** Flushes, merges and the builds of vector indexes advance only by so many events, and while a request waits. */
   | { readonly is: 'pass'; readonly events: number }
   | { readonly is: 'feed'; readonly limit: number }
+  | { readonly is: 'scan all'; readonly count: number }
+  | { readonly is: 'copy'; readonly by: Route }
   | { readonly is: PlainStep };
+
+/** How keys get into another database. A number chooses among the encodings of Redis, in which the model writes them. */
+export type Route = 'DUMP' | 'EXPORT' | number;
 
 export type PlainStep =
   | 'new session'

@@ -4,7 +4,7 @@
  */
 import { assert } from '../../../src/base/assert.ts';
 import type { SimRandom } from '../../env/random.ts';
-import { COMMON_SLOTS, type Draws, type Trait } from './command.ts';
+import { COMMON_SLOTS, type Draws, type Family, type Trait } from './command.ts';
 import { bytesOf } from './commands/sort.ts';
 import { Database, type Draft, type Stored } from './database.ts';
 import { execute, isAllowed } from './execute.ts';
@@ -18,6 +18,11 @@ import { FAMILIES, parse, type Row } from './table.ts';
 /** Far more than any draw needs. It turns a hang into an error with its cause. */
 const DRAWS_MAX = 10_000;
 
+interface SlotUse {
+  readonly takesAnyBytes: boolean;
+  lastWord: string;
+}
+
 /** What a series of requests shares. */
 export class Series {
   readonly mix: Mix;
@@ -25,8 +30,10 @@ export class Series {
   readonly episodes: Episodes;
   /** How often each row has had each shape of answer. */
   readonly shapes = new Map<Row, Map<string, number>>();
-  /** By family and slot. */
-  readonly lastWords = new Map<string, string>();
+  readonly slots = new Map<Family, Map<string, SlotUse>>();
+  /** The families that have keys, and those of them that are not isolated. */
+  readonly families: readonly Family[];
+  readonly openFamilies: readonly Family[];
   /** The last unique number. One series has the even ones, and the other the odd ones. */
   count: number;
 
@@ -35,6 +42,8 @@ export class Series {
     this.random = random;
     this.episodes = new Episodes(mix, random);
     this.count = count;
+    this.families = [...mix.keys.keys()];
+    this.openFamilies = this.families.filter(({ isIsolated }) => !isIsolated);
   }
 }
 
@@ -114,18 +123,22 @@ export class CommandDraws implements Draws, WordSource {
   word(slot: string): string {
     if (KEY_SLOTS.has(slot)) return this.#drawKey(slot);
     const { edgeWords } = this.#series.mix;
-    if (
-      edgeWords.length > 0 &&
-      TAKES_ANY_BYTES.test(`${this.#family.name} ${slot}`) &&
-      this.random.chance(EDGE_PERMILLE)
-    )
-      return this.random.pick(edgeWords);
     if (edgeWords.length === 0) return this.#usualWord(slot);
+    const use = this.#useOf(slot);
+    if (use.takesAnyBytes && this.random.chance(EDGE_PERMILLE)) return this.random.pick(edgeWords);
     // Equal bounds, a value that is there already, or a member that one command names twice.
-    const [{ lastWords }, name] = [this.#series, `${this.#family.name} ${slot}`];
-    const word = (this.random.chance(ECHO_PERMILLE) && lastWords.get(name)) || this.#usualWord(slot);
-    lastWords.set(name, word);
-    return word;
+    use.lastWord = (this.random.chance(ECHO_PERMILLE) && use.lastWord) || this.#usualWord(slot);
+    return use.lastWord;
+  }
+
+  #useOf(slot: string): SlotUse {
+    const family = this.#family;
+    return this.#series.slots
+      .getOrInsertComputed(family, () => new Map())
+      .getOrInsertComputed(slot, () => ({
+        takesAnyBytes: TAKES_ANY_BYTES.test(`${family.name} ${slot}`),
+        lastWord: '',
+      }));
   }
 
   #usualWord(slot: string): string {
@@ -193,13 +206,12 @@ export class CommandDraws implements Draws, WordSource {
    * last, comes up whenever the state allows it.
    */
   #unusual(row: Row): Candidate {
-    const counts = this.#series.shapes.get(row) ?? new Map<string, number>();
-    this.#series.shapes.set(row, counts);
+    const counts = this.#series.shapes.getOrInsertComputed(row, () => new Map());
     for (let left = CANDIDATES_MAX; ; left--) {
       const candidate = this.#candidate(row);
       const shape = shapeOf(candidate.answer);
       const count = counts.get(shape) ?? 0;
-      const isUsual = count > Math.min(...counts.values()) || counts.size === 1;
+      const isUsual = counts.size === 1 || (count > 0 && count > Math.min(...counts.values()));
       if ((isUsual || candidate.answer instanceof Refusal) && left > 1) continue;
       counts.set(shape, count + 1);
       return candidate;
@@ -213,7 +225,7 @@ export class CommandDraws implements Draws, WordSource {
     this.#key = '';
     const words = row.grammar.draw(this);
     const [before, earlier] = [this.stored, draft.changes];
-    draft.changes = new Map(earlier);
+    if (parse(words).row.access === 'write') draft.changes = new Map(earlier);
     const answer = execute({ database, action: words }, draft, 'one');
     const [{ changes }, items] = [draft, words.includes('STORE') ? this.stored?.content : answer];
     const isMultiplied =
@@ -228,9 +240,8 @@ export class CommandDraws implements Draws, WordSource {
   }
 
   #anyKey(slot: string): string {
-    const { random, mix, episodes } = this.#series;
-    const families = [...mix.keys.keys()];
-    const open = slot === 'anyKey' ? families : families.filter(({ isIsolated }) => !isIsolated);
+    const { random, mix, episodes, families, openFamilies } = this.#series;
+    const open = slot === 'anyKey' ? families : openFamilies;
     // A command without keys of its own stays with the family of its first key.
     const own = slot !== 'anyKey' && mix.keys.has(this.#family) ? this.#family : undefined;
     const usual = own ?? open.find((family) => mix.keys.get(family)?.includes(this.#key));

@@ -117,12 +117,13 @@ export class Draft {
 
   /** Runs the task, and takes its changes back if it is refused. */
   attempt<T>(task: () => T): T | Refusal {
-    const [before, events] = [new Map(this.changes), this.events?.length ?? 0];
+    const before = this.changes.size === 0 ? null : new Map(this.changes);
+    const events = this.events?.length ?? 0;
     try {
       return task();
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
-      this.changes = before;
+      this.changes = before ?? new Map();
       this.events?.splice(events);
       return error;
     }
@@ -135,14 +136,20 @@ export class Draft {
 
   /** The live record as it was written. It stays the same object when fields expire. */
   written(name: string): Stored | undefined {
-    const stored = (this.changes.has(name) ? this.changes : this.base).get(name);
+    const stored = (this.changes.size > 0 && this.changes.has(name) ? this.changes : this.base).get(name);
     return stored && isLive(stored, this.moment.expiredThroughMs(stored.key)) ? stored : undefined;
   }
 
   /** The live records of all databases. */
   all(): Stored[] {
-    const names = [...new Set([...this.base.keys(), ...this.changes.keys()])];
-    return names.flatMap((name) => this.find(name) ?? []).filter(({ database }) => database !== CATALOGUE);
+    const all: Stored[] = [];
+    const add = (name: string): void => {
+      const stored = this.find(name);
+      if (stored !== undefined && stored.database !== CATALOGUE) all.push(stored);
+    };
+    for (const name of this.base.keys()) add(name);
+    for (const name of this.changes.keys()) if (!this.base.has(name)) add(name);
+    return all;
   }
 
   records(): Records {
@@ -216,15 +223,12 @@ export class Database {
   put(key: string, { type, content, isDocument }: Value, expiry: number | null | 'keep' = 'keep'): void {
     const expiresAtMs = expiry === 'keep' ? (this.find(key)?.expiresAtMs ?? null) : expiry;
     const revision = this.draft.moment.revision(key);
-    const stored = {
-      type,
-      content,
-      ...(isDocument && { isDocument }),
-      database: this.number,
-      key,
-      expiresAtMs,
-      revision,
-    } as Stored;
+    const database = this.number;
+    const stored = (
+      isDocument
+        ? { type, content, database, key, expiresAtMs, revision, isDocument }
+        : { type, content, database, key, expiresAtMs, revision }
+    ) as Stored;
     if (isLive(stored, this.nowMs(key))) this.draft.changes.set(nameOf(this.number, key), stored);
     else this.delete(key);
   }

@@ -66,7 +66,8 @@ const DELETING_PERMILLE = 150;
 const DELETE = parse(['DEL', 'key']).row;
 const PUBLISH = parse(['PUBLISH', 'news', 'message']).row;
 /** Many of these in a row fill or drain a collection. */
-const BULK = /^\(?(HSET|HDEL|SADD|SREM|ZADD|ZREM|[LR]PUSH|[LR]POP|XADD|XDEL|VADD|VREM)\b/;
+const BULK =
+  /^\(?(HSET|HDEL|SADD|SREM|ZADD|ZREM|[LR]PUSH|[LR]POP|XADD|XDEL|VADD|VREM|GEOADD|TS\.ADD|FT\.SUG(ADD|DEL))\b/;
 const BULK_COMMANDS_MAX = 80;
 
 export class Generator {

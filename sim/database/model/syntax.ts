@@ -15,11 +15,16 @@ import type { SimRandom } from '../../env/random.ts';
 
 export type Words = readonly string[];
 
+type Sequences = readonly (readonly Part[])[];
+
 type Part =
   | { readonly is: 'word'; readonly word: string }
   | { readonly is: 'slot'; readonly name: string; readonly slot: string }
-  | { readonly is: 'choice'; readonly alternatives: readonly (readonly Part[])[] }
+  | { readonly is: 'choice'; readonly alternatives: Sequences; readonly filled: Sequences }
   | { readonly is: 'repeat' | 'counted'; readonly part: Part };
+
+/** Whether the words from this position on fit the rest of a syntax. */
+type Match = (at: number) => boolean;
 
 /** A word of a command. A literal word is its own name, and has no slot. */
 export interface Argument {
@@ -37,6 +42,7 @@ export interface WordSource {
 export const KEY_SLOTS: ReadonlySet<string | null> = new Set(['key', 'source', 'destination', 'anyKey']);
 const TOKEN = /\.\.\.|#|[[\]()|]|[^\s[\]()|]+?(?=\.\.\.|[\s[\]()|]|$)/g;
 const OPTION_PERMILLE = 400;
+const [CAPITAL_A, CAPITAL_Z] = [0x41, 0x5a];
 
 export class Arguments {
   readonly list: readonly Argument[];
@@ -51,7 +57,8 @@ export class Arguments {
   }
 
   optional(name: string): string | undefined {
-    return this.list.find((argument) => argument.name === name)?.word;
+    for (const argument of this.list) if (argument.name === name) return argument.word;
+    return undefined;
   }
 
   one(name: string): string {
@@ -65,7 +72,9 @@ export class Arguments {
   }
 
   all(name: string): string[] {
-    return this.list.filter((argument) => argument.name === name).map(({ word }) => word);
+    const words: string[] = [];
+    for (const argument of this.list) if (argument.name === name) words.push(argument.word);
+    return words;
   }
 }
 
@@ -73,15 +82,33 @@ export class Syntax {
   /** The literal words, such as the verb and the options. No slot matches one that is in capitals. */
   readonly literals = new Set<string>();
   readonly #parts: readonly Part[];
+  readonly #match: Match;
+  /** The words that are being parsed, what each has been taken for, and where each part of the syntax begins. */
+  #words: Words = [];
+  #list: Argument[] = [];
+  #starts: number[] | null = null;
 
   constructor(text: string) {
     const tokens = [...(text.match(TOKEN) ?? [])];
     this.#parts = this.#readSequence(tokens);
     assert(tokens.length === 0, 'the brackets of a syntax are balanced', { text });
+    this.#match = this.#parts.reduceRight(
+      (next, part, from) => this.#noting(from, this.#matchOf(part, next)),
+      this.#noting(this.#parts.length, (at) => at === this.#words.length),
+    );
+  }
+
+  /** The words with which its commands may begin. */
+  get verbs(): Set<string> {
+    const firstOf = ([part]: readonly Part[]): string[] =>
+      part.is === 'choice' ? part.filled.flatMap(firstOf) : part.is === 'word' ? [part.word] : [];
+    return new Set(firstOf(this.#parts));
   }
 
   draw(source: WordSource): string[] {
-    return this.#parts.flatMap((part) => drawPart(part, source));
+    const words: string[] = [];
+    for (const part of this.#parts) drawPart(part, source, words);
+    return words;
   }
 
   /** Where each option, such as `COUNT 3`, begins and ends. Adjacent options share a list. */
@@ -101,38 +128,67 @@ export class Syntax {
   }
 
   /** Null if the words do not have this syntax. @param starts Gets the position of each part, and the end. */
-  parse(words: Words, starts: number[] = []): Arguments | null {
-    const list: Argument[] = [];
-    type Next = (at: number) => boolean;
-    const take = (at: number, name: string, slot: string | null, next: Next): boolean => {
-      list[at] = { name, slot, word: words[at] };
-      return at < words.length && next(at + 1);
+  parse(words: Words, starts: number[] | null = null): Arguments | null {
+    this.#words = words;
+    this.#list = [];
+    this.#starts = starts;
+    return this.#match(0) ? new Arguments(this.#list) : null;
+  }
+
+  #noting(from: number, next: Match): Match {
+    return (at) => {
+      if (this.#starts !== null) this.#starts[from] = at;
+      return next(at);
     };
-    const sequence = (parts: readonly Part[], from: number, at: number, next: Next): boolean => {
-      if (parts === this.#parts) starts[from] = at;
-      return from === parts.length
-        ? next(at)
-        : one(parts[from], at, (end) => sequence(parts, from + 1, end, next));
+  }
+
+  /** A parser with backtracking, which is built once. Generators parse several commands for each that they send. */
+  #matchOf(part: Part, next: Match): Match {
+    const take = (name: string, slot: string | null, at: number): boolean => {
+      if (at === this.#words.length) return false;
+      this.#list[at] = { name, slot, word: this.#words[at] };
+      return true;
     };
-    const one = (part: Part, at: number, next: Next): boolean => {
-      switch (part.is) {
-        case 'word':
-          return words[at] === part.word && take(at, part.word, null, next);
-        case 'slot':
-          if (this.literals.has(words[at]) && /^[A-Z]/.test(words[at])) return false;
-          return take(at, part.name, part.slot, next);
-        case 'choice':
-          return part.alternatives.some((parts) => sequence(parts, 0, at, next));
-        case 'repeat':
-          return one(part.part, at, (end) => end > at && (one(part, end, next) || next(end)));
-        case 'counted':
-          return take(at, '#', null, (from) =>
-            one(part.part, from, (end) => end - from === Number(words[at]) && next(end)),
-          );
+    /** Where the innermost match of a repeated or counted part has begun. */
+    let start = 0;
+    const enter = (inner: Match, at: number): boolean => {
+      const outer = start;
+      start = at;
+      const fits = inner(at);
+      start = outer;
+      return fits;
+    };
+    switch (part.is) {
+      case 'word':
+        return (at) => this.#words[at] === part.word && take(part.word, null, at) && next(at + 1);
+      case 'slot':
+        return (at) => take(part.name, part.slot, at) && !this.#isKeyword(this.#words[at]) && next(at + 1);
+      case 'choice': {
+        const all = part.alternatives.map((parts) =>
+          parts.reduceRight((rest, one) => this.#matchOf(one, rest), next),
+        );
+        return (at) => all.some((match) => match(at));
       }
-    };
-    const isWhole = sequence(this.#parts, 0, 0, (end) => end === words.length);
-    return isWhole ? new Arguments(list.slice(0, words.length)) : null;
+      case 'repeat': {
+        const inner: Match = this.#matchOf(
+          part.part,
+          (end) => end > start && (enter(inner, end) || next(end)),
+        );
+        return (at) => enter(inner, at);
+      }
+      case 'counted': {
+        const inner = this.#matchOf(
+          part.part,
+          (end) => end - start === Number(this.#words[start - 1]) && next(end),
+        );
+        return (at) => take('#', null, at) && enter(inner, at + 1);
+      }
+    }
+  }
+
+  #isKeyword(word: string): boolean {
+    const first = word.charCodeAt(0);
+    return first >= CAPITAL_A && first <= CAPITAL_Z && this.literals.has(word);
   }
 
   #readSequence(tokens: string[]): Part[] {
@@ -150,7 +206,8 @@ export class Syntax {
     if (token === '[' || token === '(') {
       const alternatives = [this.#readSequence(tokens)];
       while (tokens.shift() === '|') alternatives.push(this.#readSequence(tokens));
-      return { is: 'choice', alternatives: token === '[' ? [...alternatives, []] : alternatives };
+      const filled = alternatives.filter((parts) => parts.length > 0);
+      return { is: 'choice', alternatives: token === '[' ? [...alternatives, []] : alternatives, filled };
     }
     if (/^[a-z]/.test(token)) {
       const [name, slot = name] = token.split(':');
@@ -161,22 +218,25 @@ export class Syntax {
   }
 }
 
-function drawPart(part: Part, source: WordSource): string[] {
+function drawPart(part: Part, source: WordSource, words: string[]): void {
   switch (part.is) {
     case 'word':
-      return [part.word];
+      words.push(part.word);
+      break;
     case 'slot':
-      return [source.word(part.slot)];
-    case 'choice': {
-      const filled = part.alternatives.filter((parts) => parts.length > 0);
-      if (filled.length < part.alternatives.length && !source.random.chance(OPTION_PERMILLE)) return [];
-      return source.random.pick(filled).flatMap((inner) => drawPart(inner, source));
-    }
+      words.push(source.word(part.slot));
+      break;
+    case 'choice':
+      if (part.filled.length === part.alternatives.length || source.random.chance(OPTION_PERMILLE))
+        for (const inner of source.random.pick(part.filled)) drawPart(inner, source, words);
+      break;
     case 'repeat':
-      return Array.from({ length: source.repeats() }, () => drawPart(part.part, source)).flat();
+      for (let left = source.repeats(); left > 0; left--) drawPart(part.part, source, words);
+      break;
     case 'counted': {
-      const words = drawPart(part.part, source);
-      return [`${words.length}`, ...words];
+      const start = words.push('');
+      drawPart(part.part, source, words);
+      words[start - 1] = `${words.length - start}`;
     }
   }
 }

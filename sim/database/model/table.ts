@@ -76,10 +76,9 @@ export interface Parsed {
 }
 
 const parsed = new WeakMap<Words, Parsed>();
-const ROWS_WITH_WORD = new Map<string, Row[]>();
+const ROWS_OF_VERB = new Map<string, Row[]>();
 for (const row of TABLE)
-  for (const word of row.grammar.literals)
-    ROWS_WITH_WORD.set(word, [...(ROWS_WITH_WORD.get(word) ?? []), row]);
+  for (const word of row.grammar.verbs) ROWS_OF_VERB.set(word, [...(ROWS_OF_VERB.get(word) ?? []), row]);
 
 /** @throws Error if the model has no such command. */
 export function parse(words: Words): Parsed {
@@ -91,12 +90,14 @@ export function parse(words: Words): Parsed {
 export function tryToParse(words: Words): Parsed | null {
   const known = parsed.get(words);
   if (known !== undefined) return known;
-  for (const row of ROWS_WITH_WORD.get(words[0]) ?? []) {
+  for (const row of ROWS_OF_VERB.get(words[0]) ?? []) {
     const args = row.grammar.parse(words);
     if (args === null) continue;
-    const keys = args.list.filter(({ slot }) => KEY_SLOTS.has(slot)).map(({ word }) => word);
-    parsed.set(words, { row, args, keys });
-    return { row, args, keys };
+    const keys: string[] = [];
+    for (const { slot, word } of args.list) if (KEY_SLOTS.has(slot)) keys.push(word);
+    const found = { row, args, keys };
+    parsed.set(words, found);
+    return found;
   }
   return null;
 }

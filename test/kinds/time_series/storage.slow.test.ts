@@ -2,15 +2,13 @@
 import * as fc from 'fast-check';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { setTinySizes } from '../../../src/base/sizes.ts';
-import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
-import { SERIES_CHANGES } from '../../../src/kinds/time_series/changes.ts';
+import { utf8 } from '../../../src/codec/bytes.ts';
 import { decodeGorilla, GorillaWriter } from '../../../src/kinds/time_series/gorilla.ts';
 import { decodeChunk, encodeChunk, encodePlainChunk } from '../../../src/kinds/time_series/series/chunk.ts';
 import { Chunks } from '../../../src/kinds/time_series/series/chunks.ts';
 import { Series } from '../../../src/kinds/time_series/series/series.ts';
 import { LiveKeys } from '../../../src/kv/records/live_keys.ts';
 import { itemsOf } from '../../../src/kv/requests/division.ts';
-import { finish } from '../../../src/kv/work.ts';
 import { runs } from '../../long.ts';
 import { CONTEXT } from '../../protocol/readable.ts';
 import { loneMachine } from '../lone_machine.ts';
@@ -124,75 +122,4 @@ it('frees the chunks that retention has passed, a few with each write', () => {
   expect([seriesIn(machine).chunks.size, samplesIn(machine).length]).toEqual([15, 2]);
   for (let ms = 120; ms < 130; ms++) machine.run(`TS.ADD t ${ms} 1`);
   expect(seriesIn(machine).chunks.size).toBeLessThanOrEqual(1);
-});
-
-it('shows what a map of its samples would, and so does a copy that follows its changes', async () => {
-  setTinySizes([
-    'series-chunk-samples',
-    'series-tail-samples',
-    'series-trimmed-chunks',
-    'series-altered-chunks',
-    'tree-node-bytes',
-  ]);
-  const step = fc.tuple(fc.nat(19), fc.nat(60), fc.nat(30));
-  const touched = Array.from({ length: 2000 }, (_none, number) =>
-    String.fromCharCode(2, number >> 8, number & 255),
-  );
-  await fc.assert(
-    fc.property(
-      fc.noShrink(
-        fc.noBias(fc.array(fc.array(step, { minLength: 1, maxLength: 4 }), { minLength: 60, maxLength: 60 })),
-      ),
-      (groups) => {
-        const [now, earlier, copy] = [loneMachine(), loneMachine(), loneMachine()];
-        for (const { clock, run } of [now, earlier, copy]) {
-          clock.timeMs = 1e6;
-          run('TS.CREATE t DUPLICATE_POLICY SUM');
-        }
-        const expected = new Map<number, number>();
-        let retentionMs = 0;
-        const lastMs = (): number => Math.max(0, ...expected.keys());
-        const apply = ([kind, back, amount]: number[]): string => {
-          const ms = Math.max(0, kind < 11 ? lastMs() + 1 + (back % 4) : lastMs() - back);
-          if (kind < 17) expected.set(ms, (expected.get(ms) ?? 0) + amount - 9);
-          else if (kind < 19) for (let at = ms; at <= ms + amount; at++) expected.delete(at);
-          else retentionMs = amount < 12 ? 0 : 2 * back;
-          for (const at of expected.keys())
-            if (retentionMs > 0 && at < lastMs() - retentionMs) expected.delete(at);
-          if (kind < 17) return `TS.MADD t ${ms} ${amount - 9}`;
-          return kind < 19
-            ? `TS.DEL t ${ms} ${ms + amount}`
-            : `TS.ALTER t RETENTION ${retentionMs} IGNORE 9 9`;
-        };
-        for (const group of groups) {
-          const lines = group.map(apply);
-          for (const line of lines) now.run(line);
-          const changes = [
-            ...SERIES_CHANGES.compare({ before: versionIn(earlier), after: versionIn(now), touched }),
-          ];
-          const members = changes.filter((change) => typeof change !== 'number');
-          for (const words of SERIES_CHANGES.commands({
-            id: '',
-            key: KEY.key,
-            members,
-            isNew: false,
-            deadline: Number,
-          }))
-            copy.run(words.map((word) => (typeof word === 'string' ? word : fromUtf8(word))).join(' '));
-          // A retention that shrinks and grows again deletes samples too.
-          if (lines.every((line) => line.includes('MADD')))
-            expect(members.length).toBeLessThanOrEqual(lines.length);
-          const sorted = [...expected].sort(([a], [b]) => a - b);
-          expect([samplesIn(now), samplesIn(copy), finish(seriesIn(now).count())]).toEqual([
-            sorted,
-            sorted,
-            sorted.length,
-          ]);
-          expect(seriesIn(now).isSound()).toBe(true);
-          for (const line of lines) earlier.run(line);
-        }
-      },
-    ),
-    { numRuns: runs(6) },
-  );
 });

@@ -296,7 +296,7 @@ export class LockedShards<Part extends { readonly first: number } = Shard> imple
 }
 
 /** Forks cannot stage. A command that is no script's goes on to a round in the shards. @throws TooLarge */
-function withoutStaging(division: Division): Division {
+export function withoutStaging(division: Division): Division {
   if ('join' in division || division.staging === undefined) return division;
   const { otherwise } = division.staging;
   if (otherwise !== null) return otherwise;
