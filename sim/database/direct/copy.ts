@@ -14,7 +14,7 @@ import {
 import type { Words as AnyWords } from '../../../src/protocol/kind_exchange.ts';
 import { stringOf } from '../model/commands/payloads.ts';
 import type { Stream } from '../model/commands/stream_content.ts';
-import { type Draft, nameOf, type Stored, type Type } from '../model/database.ts';
+import { type Draft, nameOf, type Stored, type Type, type Value } from '../model/database.ts';
 import { execute } from '../model/execute.ts';
 import { compactString } from '../model/rdb/packing.ts';
 import { payloadOf, rdbValuesOf } from '../model/rdb/values.ts';
@@ -135,29 +135,38 @@ export function* commandsFor(
   const restoring = (payload: string): Words[] => [
     ['RESTORE', key, `${expiresAtMs ?? 0}`, payload, 'ABSTTL'],
   ];
-  // The tool completes the links of a series from the other keys.
-  if (
-    stored.type === 'TSDB-TYPE' &&
-    route === 'EXPORT' &&
-    (stored.content.source !== null || stored.content.rules.length > 0)
-  )
-    return null;
-  if (route === 'EXPORT') return type === 'string' || type === 'sketch' ? null : yield* exported(key, ask);
-  if (type === 'vectorset') return null;
+  if (!isCarried(stored, route)) return null;
+  if (route === 'EXPORT') return yield* exported(key, ask);
   if (route === 'DUMP') return restoring(`${yield* ask(['DUMP', key])}`);
-  if (stored.type === 'stream' && !isEncodable(stored.content)) return null;
   const values = rdbValuesOf(stored, route % 2 === 0 ? stringOf : compactString);
   // Only the last encoding of a stream has all its counters.
   const value = type === 'stream' ? values.at(-1) : values.at((route >> 1) % values.length);
   return value === undefined ? null : restoring(payloadOf(value));
 }
 
-/** The model's payloads have no idempotency settings, and no entries that XNACK has released. */
-function isEncodable({ idempotency, groups }: Stream): boolean {
-  return (
-    !idempotency &&
-    groups.values().every(({ pending }) => pending.values().every(({ consumer }) => consumer !== null))
-  );
+/** Whether the route takes all of the value. */
+function isCarried({ type, content }: Value, route: Route): boolean {
+  if (route !== 'EXPORT') {
+    // The model's payloads have no settings of idempotency, and no entries that XNACK has released.
+    if (type === 'stream' && route !== 'DUMP')
+      return !content.idempotency && pendingOf(content).every(([, { consumer }]) => consumer !== null);
+    return type !== 'vectorset';
+  }
+  // The tool adds the links from the other keys.
+  if (type === 'TSDB-TYPE') return content.source === null && content.rules.length === 0;
+  if (type === 'stream') return pendingOf(content).every(([id]) => content.entries.has(id));
+  return type !== 'string' && type !== 'sketch';
+}
+
+function pendingOf({ groups }: Stream) {
+  return [...groups.values()].flatMap(({ pending }) => [...pending]);
+}
+
+/** While a sample in the future holds the retention of a series back, it ends samples at its writes. A copy gets other writes. */
+export function isHeldBack({ type, content }: Value, nowMs: number): boolean {
+  if (type !== 'TSDB-TYPE' || content.retentionMs === 0) return false;
+  const lastMs = content.samples.at(-1)?.[0] ?? 0;
+  return lastMs > nowMs || content.horizonMs < lastMs - content.retentionMs;
 }
 
 function* exported(key: string, ask: (words: Words) => Task<Reply>): Task<AnyWords[]> {

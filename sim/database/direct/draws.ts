@@ -1,7 +1,7 @@
 /** Draws the setup and the steps of a direct run. Each run has its own rate of each step and manner, which is often 0 (swarm testing). */
+import { sizeNames } from '../../../src/base/sizes.ts';
 import { DEFAULT_JOURNAL_LIMITS } from '../../../src/kv/changes/journal.ts';
 import type { SimRandom } from '../../env/random.ts';
-import { drawTinySizes } from '../../env/tiny_sizes.ts';
 import type { Request } from '../model/request.ts';
 import type { Referee } from './referee.ts';
 import type { Manner, PlainStep, Route, Setup, Step } from './steps.ts';
@@ -52,9 +52,10 @@ const MANNERS: readonly Rated<Manner>[] = [
 ];
 
 export function drawSetup(random: SimRandom): Setup {
+  const [sizes, tinyPermille] = [random.fork('sizes'), random.pick([0, 300, 600, 900, 900])];
   return {
     seed: random.seed,
-    tinySizes: drawTinySizes(random.fork('sizes')),
+    tinySizes: sizeNames().filter(() => sizes.chance(tinyPermille)),
     store: {
       memtableBytes: 1 << random.pick([10, 12, 14, 14, 17, 17]),
       residentBytes: random.pick([0, 4000, 1 << 20, 1 << 20]),

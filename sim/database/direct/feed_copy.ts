@@ -1,9 +1,8 @@
 /** A copy of one database's revisions, made from the change feed. Once the feed has caught up, it must be the model's. */
 import type { StateMachine } from '../../../src/kv/state_machine.ts';
 import { DATABASES } from '../model/command.ts';
-import { nameOf } from '../model/database.ts';
+import { nameOf, type Stored } from '../model/database.ts';
 import { describe, ErrorReply, type Reply } from '../model/reply.ts';
-import { isVersion } from '../world/audit/feed_reader.ts';
 import { replyTo } from './plain_requests.ts';
 import type { State } from './state.ts';
 
@@ -55,4 +54,9 @@ export class FeedCopy {
     if (wrong !== undefined)
       throw new Error(`the feed has ${wrong} at revision ${this.#revisions.get(wrong)}`);
   }
+}
+
+/** The sweep of a hash's expired fields reports the key again, also if a write has come since they expired. */
+function isVersion(stored: Stored | undefined, revision: number): boolean {
+  return stored?.type === 'hash' ? stored.revision <= revision : stored?.revision === revision;
 }

@@ -10,13 +10,13 @@ import { membersOf } from '../model/commands/members.ts';
 import { readsOfIndex } from '../model/commands/search.ts';
 import { withoutLinks } from '../model/commands/series_rules.ts';
 import { CATALOGUE, Database, nameOf, type Stored } from '../model/database.ts';
-import { bytesOf, describe, groupsOf, type Reply } from '../model/reply.ts';
+import { bytesOf, describe, groupsOf, matches, type Reply } from '../model/reply.ts';
 import type { Words } from '../model/syntax.ts';
 import { dumpOf } from '../model/table.ts';
 import { problemOfRecords } from '../world/audit/records.ts';
-import { Copy, commandsFor } from './copy.ts';
+import { Copy, commandsFor, isHeldBack } from './copy.ts';
 import type { Task } from './host.ts';
-import { askOf } from './plain_requests.ts';
+import { askOf, replyTo } from './plain_requests.ts';
 import type { Referee } from './referee.ts';
 import type { State } from './state.ts';
 import type { Route, Setup } from './steps.ts';
@@ -65,6 +65,7 @@ export class Inspector {
       this.#read(database, ['KEYS', '*']);
       this.#read(database, ['DBSIZE']);
     }
+    this.#subject.run(this.#count());
     for (const [name, stored] of state.records) unread.set(name, stored);
     this.readBack();
   }
@@ -102,6 +103,7 @@ export class Inspector {
     yield* this.#subject.host.write({ type: 'tick' });
     copy.passTo(nowMs);
     for (const stored of newest.slice(0, COPIED_KEYS)) {
+      if (isHeldBack(stored, nowMs)) continue;
       const { database, key } = stored;
       const commands = yield* commandsFor(stored, route, (words) => connection.ask(database, words));
       if (commands === null) continue;
@@ -140,6 +142,20 @@ export class Inspector {
       count === right ? problemOfRecords(store) : `there are ${right} keys, but the store holds ${count}`;
     if (problem !== null) throw new Error(problem);
     if (host.answers.size > 0) throw new Error('a long answer stays open after its last piece');
+  }
+
+  /** The rows of INFO: each database that has keys, with their number and that of those with an expiry. */
+  *#count(): Task {
+    const readLevel = { consistency: 'stale', maxAgeMs: 1, minRevision: 0, answer: 'plain' } as const;
+    const rows = replyTo(yield* this.#subject.host.read({ type: 'census', readLevel }));
+    const databases = Map.groupBy(this.#referee.state.draft().all(), ({ database }) => `db${database}`);
+    const right = [...databases].map(([name, all]) => [
+      name,
+      all.length,
+      all.filter((one) => one.expiresAtMs !== null).length,
+    ]);
+    if (!Array.isArray(rows) || !matches(right.sort(), rows.toSorted()))
+      throw new Error(`INFO counts ${describe(rows)}, and not ${describe(right)}`);
   }
 
   *#scan(database: number, command: Words, count: number, width: number, right: readonly string[]): Task {

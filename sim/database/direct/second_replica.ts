@@ -20,7 +20,7 @@ import { CATALOGUE, nameOf, type Stored } from '../model/database.ts';
 import { textOf } from '../model/reply.ts';
 import { StoreMachine } from '../trials/storage/store_machine.ts';
 import { RebuiltKeys } from '../world/audit/follower/rebuilt_keys.ts';
-import { Copy, differenceAt } from './copy.ts';
+import { Copy, differenceAt, isHeldBack } from './copy.ts';
 import type { State } from './state.ts';
 import type { Setup } from './steps.ts';
 
@@ -83,17 +83,19 @@ export class SecondReplica {
       new Copy(this.#setup),
     ];
     let state = start;
+    let isCopying = true;
     for (const [at, entry] of log.entries()) {
       machine.apply(at + 1, entry.slice(), 'not-wanted');
       const before = state;
       while (state.next !== null && state.next.revision <= at + 1) state = state.next;
       if (state.nowMs > before.nowMs) copy.passTo(state.nowMs);
       const changed = changesBetween(before, state);
+      isCopying &&= !state.records.values().some((stored) => isHeldBack(stored, state.nowMs));
       for (const event of batch.take()) {
         if (event.key === null) continue;
         const [database, key] = [Number(event.bucket.slice('db'.length)), textOf(event.key)];
         rebuilt.apply(event);
-        copy.apply(database, commandsOf(event));
+        if (isCopying) copy.apply(database, commandsOf(event));
         changed.set(nameOf(database, key), { database, key });
       }
       for (const [name, { database, key }] of changed) {
@@ -101,7 +103,8 @@ export class SecondReplica {
         const difference = stored ? differenceAt(rebuilt, stored, state.nowMs, 'steady') : null;
         if (difference !== null)
           throw new Error(`after entry ${at + 1}, the events of ${name} give ${difference}`);
-        if (stored) copy.compare(stored, state.draft());
+        if (!isCopying) continue;
+        if (stored) copy.compare(withoutProjection(stored), state.draft());
         else if (copy.has(database, key)) throw new Error(`after entry ${at + 1}, a copy still has ${name}`);
       }
     }
@@ -131,4 +134,11 @@ function compareRecords(first: Store, second: Store): void {
     )
       throw new Error(`the records differ at [${(hasOne ? one : other).key()}]`);
   }
+}
+
+/** No command of Redis sets the projection of a vector set. */
+function withoutProjection(stored: Stored): Stored {
+  return stored.type === 'vectorset'
+    ? { ...stored, content: { ...stored.content, inputDimensions: 0 } }
+    : stored;
 }

@@ -14,7 +14,7 @@ export type Workload = (isWatching: boolean) => Request[];
 export type MakeWorkload = (random: SimRandom, latest: () => Draft) => Workload;
 
 const WITH_KEYS = FAMILIES.filter(({ type }) => type !== null);
-const OTHER_FAMILY_PERMILLE = 350;
+const OTHER_FAMILY_PERMILLE = 300;
 const MISTAKE_PERMILLE = 20;
 const TTL_MS_MAX = 60;
 
@@ -26,7 +26,7 @@ export function commandsOf(names: readonly string[]): MakeWorkload {
   return (random, latest) => {
     const chosen = [random.pick(aimed.length > 0 ? aimed : WITH_KEYS)];
     if (random.chance(OTHER_FAMILY_PERMILLE)) chosen.push(random.pick(WITH_KEYS));
-    const generator = new Generator({ random, latest, chosen, without: ['publishes'] });
+    const generator = new Generator({ random, latest, chosen, focus: chosen[0], without: ['publishes'] });
     const [rules, userPermille] = [generator.user(), random.pick([0, 0, 0, 300])];
     const sessionPermille = random.pick([0, 0, 500]);
     return (isWatching) => {

@@ -61,6 +61,8 @@ interface Candidate {
   readonly before: Stored | undefined;
   readonly answer: Expected;
   readonly changes: Draft['changes'];
+  /** It fails, meets no value, changes nothing although it is a write, or destroys a value. False unless the mix spares values. */
+  readonly isWasted: boolean;
 }
 
 /** A family's name and a slot. */
@@ -75,6 +77,7 @@ const CANDIDATES_MAX = 3;
  */
 const MULTIPLIED_BYTES_MAX = 128 * 1024;
 const FOREIGN_KEY_PERMILLE = 40;
+const SHORT_LIFE_MS = 3000;
 const REDRAW_PERMILLE = 750;
 const REDRAW_IDLE_PERMILLE = 600;
 
@@ -156,7 +159,8 @@ export class CommandDraws implements Draws, WordSource {
       const among = isRepeat ? this.repeated : this.#terms.rows;
       const row = among === undefined ? this.#series.episodes.row() : random.pick(among);
       if (hasAny(row, without)) continue;
-      const { words, before, answer, changes } = this.#unusual(row);
+      const { words, before, answer, changes, isWasted } = this.#unusual(row);
+      if (isWasted && random.chance(this.#series.mix.sparingPermille)) continue;
       // The words may fit an earlier row of the same verb.
       if (answer === UNPARSABLE || hasAny(parse(words).row, without)) continue;
       const { isOvergrown } = row.family;
@@ -176,6 +180,7 @@ export class CommandDraws implements Draws, WordSource {
       const isIdle = row.access === 'write' && row.family.type !== null && this.stored === before;
       if (isIdle && random.chance(REDRAW_IDLE_PERMILLE)) continue;
       if (row.access === 'write') this.repeated.push(row);
+      if (!isIdle && !isWasted) this.#series.episodes.onEffect(row);
       return words;
     }
   }
@@ -212,7 +217,7 @@ export class CommandDraws implements Draws, WordSource {
       const shape = shapeOf(candidate.answer);
       const count = counts.get(shape) ?? 0;
       const isUsual = counts.size === 1 || (count > 0 && count > Math.min(...counts.values()));
-      if ((isUsual || candidate.answer instanceof Refusal) && left > 1) continue;
+      if ((isUsual || candidate.isWasted || candidate.answer instanceof Refusal) && left > 1) continue;
       counts.set(shape, count + 1);
       return candidate;
     }
@@ -231,7 +236,25 @@ export class CommandDraws implements Draws, WordSource {
     const isMultiplied =
       words.includes('GET') && Array.isArray(items) && bytesOf(items) > MULTIPLIED_BYTES_MAX;
     draft.changes = earlier;
-    return { words, before, answer: isMultiplied ? UNPARSABLE : answer, changes };
+    const isWasted =
+      this.#series.mix.sparingPermille > 0 && (answer instanceof Refusal || this.#wastes(words, changes));
+    return { words, before, answer: isMultiplied ? UNPARSABLE : answer, changes, isWasted };
+  }
+
+  #wastes(words: Words, changes: Draft['changes']): boolean {
+    const [{ row, keys }, { db }] = [parse(words), this];
+    if (row.access === 'read') return keys.length > 0 && keys.every((key) => db.find(key) === undefined);
+    let isIdle = true;
+    for (const [name, after] of changes) {
+      if (db.draft.changes.has(name) && db.draft.changes.get(name) === after) continue;
+      isIdle = false;
+      const before = db.draft.written(name);
+      // A command without keys of its own may leave another type, which then refuses the family's commands.
+      if (after?.type !== before?.type && (before !== undefined || row.family.type === null)) return true;
+      const endMs = after?.expiresAtMs ?? Number.POSITIVE_INFINITY;
+      if (endMs !== before?.expiresAtMs && endMs < this.nowMs + SHORT_LIFE_MS) return true;
+    }
+    return isIdle;
   }
 
   #drawKey(slot: string): string {

@@ -11,7 +11,7 @@ import { DOCUMENT_WRITES, indexesIn, readsOfIndex, SEARCH } from './commands/sea
 import { CATALOGUE, type Draft, nameOf } from './database.ts';
 import { execute } from './execute.ts';
 import { drawInert } from './inert.ts';
-import { drawMix, hasAny, type Mix } from './mix.ts';
+import { drawMix, focusedOn, hasAny, type Mix } from './mix.ts';
 import { Refusal } from './reply.ts';
 import {
   type Action,
@@ -46,6 +46,8 @@ export interface GeneratorOptions {
   readonly subjects?: readonly string[] | undefined;
   /** If given, these families take part, with those that have no keys of their own. */
   readonly chosen?: readonly Family[];
+  /** One of `chosen`: see `focusedOn`. */
+  readonly focus?: Family;
 }
 
 const FORMS: readonly Form[] = ['multi', 'txn', 'script', 'watch'];
@@ -95,8 +97,17 @@ export class Generator {
   #draws: CommandDraws;
   #rules: Words | undefined;
 
-  constructor({ random, latest, without, families = FAMILIES, subjects = [], chosen }: GeneratorOptions) {
-    const mix = drawMix(families, subjects, without, random, chosen);
+  constructor({
+    random,
+    latest,
+    without,
+    families = FAMILIES,
+    subjects = [],
+    chosen,
+    focus,
+  }: GeneratorOptions) {
+    const drawn = drawMix(families, subjects, without, random, chosen);
+    const mix = focus === undefined ? drawn : focusedOn(focus, drawn, random);
     this.#mix = mix;
     this.#families = families;
     this.#series = {
@@ -312,7 +323,7 @@ export class Generator {
     if (this.#bulkRows.length === 0 || !draws.random.chance(this.#mix.bulkPermille)) return null;
     const commands = draws.bulk(
       draws.random.pick(this.#bulkRows),
-      draws.random.between(1, BULK_COMMANDS_MAX),
+      draws.random.between(1, Math.min(BULK_COMMANDS_MAX, this.#mix.membersMax)),
     );
     if (commands.length === 0) return null;
     return way === 'driver' || way === 'store'

@@ -21,6 +21,9 @@ const SUBJECT_PERMILLE = 900;
 /** The share of episodes with a second family, which has no keys of its own, and the share of commands that it gets. */
 const GUEST_PERMILLE = 700;
 const GUEST_COMMAND_PERMILLE = 300;
+const FOCUS_PERMILLE = 850;
+/** With a focus, this share of the episodes prefers the commands that have seldom had an effect. */
+const CATCHING_UP_PERMILLE = 500;
 
 export interface Mix {
   readonly keys: ReadonlyMap<Family, readonly string[]>;
@@ -38,6 +41,10 @@ export interface Mix {
   readonly bulkPermille: number;
   /** They stand for some of the members and values. */
   readonly edgeWords: readonly string[];
+  /** The family that gets most episodes, or null. */
+  readonly focus: Family | null;
+  /** The share of the commands that are drawn anew if they meet no value, or destroy one. Values then live long enough to get odd. */
+  readonly sparingPermille: number;
 }
 
 export function drawMix(
@@ -82,6 +89,19 @@ export function drawMix(
       random,
     ),
     episodeRequests: isAimed ? AIMED_EPISODE_REQUESTS : random.pick(EPISODE_REQUESTS),
+    focus: null,
+    sparingPermille: 0,
+  };
+}
+
+/** For a short run, which must get deep into one family within some hundred commands. */
+export function focusedOn(focus: Family, mix: Mix, random: SimRandom): Mix {
+  return {
+    ...mix,
+    focus,
+    sparingPermille: random.pick([0, 700, 900, 900]),
+    episodeRequests: random.pick([10, AIMED_EPISODE_REQUESTS, 60]),
+    bulkPermille: mix.bulkPermille || random.pick([0, 20]),
   };
 }
 
@@ -94,8 +114,13 @@ export class Episodes {
   readonly #random: SimRandom;
   /** Those of each of its families. */
   #rows: readonly (readonly Row[])[] = [];
+  /** Those of its first family, each once. */
+  #distinct: readonly Row[] = [];
   #keys: readonly string[] = [];
   #left = 0;
+  #isCatchingUp = false;
+  /** How often each row has met a value, and changed it if it is a write. */
+  readonly #effects = new Map<Row, number>();
 
   constructor(mix: Mix, random: SimRandom) {
     this.#mix = mix;
@@ -103,18 +128,20 @@ export class Episodes {
   }
 
   onRequest(): void {
-    const [{ rows, keys, episodeRequests }, random] = [this.#mix, this.#random];
+    const [{ rows, keys, episodeRequests, focus }, random] = [this.#mix, this.#random];
     if (episodeRequests === 0 || this.#left-- > 0) return;
     const all = [...new Set(rows)];
     const keyed = all.filter((row) => keys.has(row.family));
     // During an upgrade, a family may have no command left.
     if (keyed.length === 0) return;
-    const { family } = random.pick(keyed);
+    const family = focus !== null && random.chance(FOCUS_PERMILLE) ? focus : random.pick(keyed).family;
+    this.#isCatchingUp = focus !== null && random.chance(CATCHING_UP_PERMILLE);
     const own = keys.get(family) ?? [];
     // Such as the commands that rename keys, scan them or publish.
     const keyless = [...new Set(all.map((row) => row.family))].filter((other) => !keys.has(other));
     const subjects = [family, ...(random.chance(GUEST_PERMILLE) ? [random.pick(keyless)] : [])];
     this.#left = episodeRequests;
+    this.#distinct = all.filter((row) => row.family === family);
     this.#rows = subjects.map((subject) =>
       weighted(
         all.filter((row) => row.family === subject),
@@ -128,7 +155,16 @@ export class Episodes {
     const random = this.#random;
     const [own, guests = own] = this.#rows;
     if (own === undefined || !random.chance(SUBJECT_PERMILLE)) return random.pick(this.#mix.rows);
-    return random.pick(guests.length > 0 && random.chance(GUEST_COMMAND_PERMILLE) ? guests : own);
+    const rows = guests.length > 0 && random.chance(GUEST_COMMAND_PERMILLE) ? guests : own;
+    const row = random.pick(rows);
+    if (!this.#isCatchingUp || random.chance(CATCHING_UP_PERMILLE)) return row;
+    const effectsOf = (one: Row): number => this.#effects.get(one) ?? 0;
+    const some = [random.pick(this.#distinct), random.pick(this.#distinct), random.pick(this.#distinct)];
+    return some.reduce((least, one) => (effectsOf(one) < effectsOf(least) ? one : least));
+  }
+
+  onEffect(row: Row): void {
+    this.#effects.set(row, (this.#effects.get(row) ?? 0) + 1);
   }
 
   /** Mostly those of the candidates that the episode is about. */

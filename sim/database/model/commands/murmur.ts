@@ -13,6 +13,16 @@ export function murmur64(text: string, seed: bigint): bigint {
   return shift(multiply(shift(hash)));
 }
 
+/** The eight bytes that have this `murmur64`. Each of its steps can be undone. */
+export function withMurmur64(hash: bigint, seed: bigint): string {
+  const divide = (word: bigint): bigint => BigInt.asUintN(64, word * 0x5f7a0ea7e59b19bdn);
+  const shift = (word: bigint): bigint => word ^ (word >> 47n);
+  const mixed = divide(shift(divide(shift(hash)))) ^ seed ^ BigInt.asUintN(64, 8n * 0xc6a4a7935bd1e995n);
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigUInt64LE(divide(shift(divide(mixed))));
+  return bytes.toString('latin1');
+}
+
 /** MurmurHash2. */
 export function murmur32(text: string, seed: number): number {
   const multiply = (word: number): number => Math.imul(word, 0x5bd1e995);

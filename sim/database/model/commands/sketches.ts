@@ -1,9 +1,9 @@
 /** HyperLogLog. The model has Redis' hash, registers and estimate, so its answers are exact, but not Redis' bytes. */
-import { type Family, read, write } from '../command.ts';
+import { type Draws, type Family, read, write } from '../command.ts';
 import type { Database } from '../database.ts';
 import type { Arguments } from '../syntax.ts';
 import { TRANSFERS } from './keys.ts';
-import { murmur64 } from './murmur.ts';
+import { murmur64, withMurmur64 } from './murmur.ts';
 
 /** The rank of each register that is not zero. */
 export type Registers = ReadonlyMap<number, number>;
@@ -23,9 +23,13 @@ export const SKETCHES: Family = {
   type: 'sketch',
   isIsolated: true,
   slots: {
-    element: (draws) => draws.word(draws.random.pick(['member', 'value'])),
+    element: (draws) => draws.word(draws.random.pick(['member', 'value', 'aimed'])),
+    aimed: drawAimed,
   },
-  dump: ({ key }) => [['PFCOUNT', key]],
+  dump: ({ key }) => [
+    ['PFCOUNT', key],
+    ['MGET', key],
+  ],
   commands: [
     write('PFADD key element...', add),
     write('PFADD key', add),
@@ -37,6 +41,13 @@ export const SKETCHES: Family = {
     ...TRANSFERS,
   ],
 };
+
+/** An element for a register at an edge of the sparse encoding's runs. A rank above 32 makes the sketch dense. */
+function drawAimed({ random }: Draws): string {
+  const index = random.pick([0, 60, REGISTERS - 8]) + random.below(8);
+  const rank = random.chance(30) ? random.pick([32, 33, RANK_BITS]) : random.pick([1, 1, 1, 2, 3]);
+  return withMurmur64(BigInt(index) + (BigInt(REGISTERS) << BigInt(rank - 1)), SEED);
+}
 
 function add(args: Arguments, db: Database): number {
   return Number(raise(db, args.one('key'), highest(args.all('element').map(registerOf))));
