@@ -162,8 +162,13 @@ function pendingOf({ groups }: Stream) {
   return [...groups.values()].flatMap(({ pending }) => [...pending]);
 }
 
-/** While a sample in the future holds the retention of a series back, it ends samples at its writes. A copy gets other writes. */
-export function isHeldBack({ type, content }: Value, nowMs: number): boolean {
+/**
+ * Whether no command makes such a value: a group that has read more entries than were added, or a series whose retention is held back
+ * by a sample in the future. That one ends its samples at its writes, and a copy gets other writes.
+ */
+export function cannotBeCopied({ type, content }: Value, nowMs: number): boolean {
+  if (type === 'stream')
+    return content.groups.values().some(({ entriesRead }) => (entriesRead ?? 0) > content.entriesAdded);
   if (type !== 'TSDB-TYPE' || content.retentionMs === 0) return false;
   const lastMs = content.samples.at(-1)?.[0] ?? 0;
   return lastMs > nowMs || content.horizonMs < lastMs - content.retentionMs;

@@ -176,7 +176,7 @@ export class Host {
     return result;
   }
 
-  /** Executes the parts of a command like those of a script. Returns null if its keys share a slot, or must do so. */
+  /** Executes the parts of a command like those of a script. Returns null if its keys share a slot, or it cannot be divided so. */
   *divide(point: Point, manner: Manner): Task<Result | null> {
     const slots = new Set(keysOf(point).map(({ key }) => slotOf(key)));
     if (slots.size < 2 || point.type === 'watch') return null;
@@ -191,7 +191,9 @@ export class Host {
     const result = yield* this.evaluate(script, manner, (_script, store) =>
       callParts(divide(point, slotOf), store),
     );
-    return 'message' in result && isCrossSlot(result.message) ? null : result;
+    const isRefused =
+      hasReason(result, 'leaves-shard') || ('message' in result && isCrossSlot(result.message));
+    return isRefused ? null : result;
   }
 
   /** Empties the resident set, by records that take all of its room. */

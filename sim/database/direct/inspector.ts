@@ -14,7 +14,7 @@ import { bytesOf, describe, groupsOf, matches, type Reply } from '../model/reply
 import type { Words } from '../model/syntax.ts';
 import { dumpOf } from '../model/table.ts';
 import { problemOfRecords } from '../world/audit/records.ts';
-import { Copy, commandsFor, isHeldBack } from './copy.ts';
+import { Copy, cannotBeCopied, commandsFor } from './copy.ts';
 import type { Task } from './host.ts';
 import { askOf, replyTo } from './plain_requests.ts';
 import type { Referee } from './referee.ts';
@@ -103,7 +103,7 @@ export class Inspector {
     yield* this.#subject.host.write({ type: 'tick' });
     copy.passTo(nowMs);
     for (const stored of newest.slice(0, COPIED_KEYS)) {
-      if (isHeldBack(stored, nowMs)) continue;
+      if (cannotBeCopied(stored, nowMs)) continue;
       const { database, key } = stored;
       const commands = yield* commandsFor(stored, route, (words) => connection.ask(database, words));
       if (commands === null) continue;

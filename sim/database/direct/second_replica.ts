@@ -20,7 +20,7 @@ import { CATALOGUE, nameOf, type Stored } from '../model/database.ts';
 import { textOf } from '../model/reply.ts';
 import { StoreMachine } from '../trials/storage/store_machine.ts';
 import { RebuiltKeys } from '../world/audit/follower/rebuilt_keys.ts';
-import { Copy, differenceAt, isHeldBack } from './copy.ts';
+import { Copy, cannotBeCopied, differenceAt } from './copy.ts';
 import type { State } from './state.ts';
 import type { Setup } from './steps.ts';
 
@@ -90,7 +90,7 @@ export class SecondReplica {
       while (state.next !== null && state.next.revision <= at + 1) state = state.next;
       if (state.nowMs > before.nowMs) copy.passTo(state.nowMs);
       const changed = changesBetween(before, state);
-      isCopying &&= !state.records.values().some((stored) => isHeldBack(stored, state.nowMs));
+      isCopying &&= !state.records.values().some((stored) => cannotBeCopied(stored, state.nowMs));
       for (const event of batch.take()) {
         if (event.key === null) continue;
         const [database, key] = [Number(event.bucket.slice('db'.length)), textOf(event.key)];

@@ -22,7 +22,7 @@ const TTL_MS_MAX = 60;
 export function commandsOf(names: readonly string[]): MakeWorkload {
   const unknown = names.find((name) => !FAMILIES.some((family) => family.name === name));
   if (unknown !== undefined) throw new Error(`the model has no family '${unknown}'`);
-  const aimed = WITH_KEYS.filter(({ name }) => names.includes(name));
+  const aimed = names.flatMap((name) => WITH_KEYS.filter((family) => family.name === name));
   return (random, latest) => {
     const chosen = [random.pick(aimed.length > 0 ? aimed : WITH_KEYS)];
     if (random.chance(OTHER_FAMILY_PERMILLE)) chosen.push(random.pick(WITH_KEYS));
