@@ -1,52 +1,21 @@
-/**
- * Reads all keys of a bucket, or of all databases, as they were at one instant. Each shard keeps that state pinned, and sends it as a
- * stream (`protocol/export_stream.ts`). The streams are merged here, so the keys come in their order.
- */
+/** Runs `instant_reader.ts` over a link, and reads what belongs to no key beside it. */
 
 import { isDeepStrictEqual } from 'node:util';
 import { EnvelopeError } from '../../base/errors.ts';
-import { ClientError } from '../../client/client_error.ts';
-import { byteTextOf } from '../../codec/byte_text.ts';
-import { compareBytes } from '../../codec/bytes.ts';
-import { DATABASES_MAX, databaseOfBucket } from '../../protocol/databases.ts';
-import { FrameReader, unpackRecord } from '../../protocol/export_frames.ts';
-import { coverageOf, type StreamFrame } from '../../protocol/export_stream.ts';
-import { type ExportRecord, integerOf, itemsOf, type LinksOf } from '../../protocol/kind_exchange.ts';
-import { type Documents, isExportedDocument } from './documents.ts';
-import type { Link, Warn } from './export_run.ts';
-import { exchanges, outcomeOf } from './read_kinds.ts';
-import { bulkOf, type Entry, type KindRecord, toBuffer } from './record.ts';
+import type { Link } from './export_run.ts';
+import { InstantReader, type Page, type ReaderOptions } from './instant_reader.ts';
 
-export interface InstantOptions {
-  /** `BUCKET` is that of the link. */
-  readonly scope: 'BUCKET' | 'DATABASES';
-  readonly prefix: Buffer;
-  readonly documents?: Documents | undefined;
-  readonly warn: Warn;
+export interface InstantOptions extends ReaderOptions {
   /** A link to one of the databases, for what their keys say of keys outside the export. Default: the export's own. */
   readonly linkTo?: (bucket: string) => Link;
 }
 
-/** Short strings share a page. Each page of a collection's exporter stays a page of its own. */
-export interface Page {
-  readonly bucket: string;
-  readonly records: readonly (Entry | KindRecord)[];
-}
-
-const PAGE_BYTES = 256 * 1024;
 const OPEN_ATTEMPTS = 5;
-const NOT_UPGRADED =
-  'this release exports only from nodes that are upgraded to it: finish the upgrade, or export with the release of the nodes';
 
 export class Instant {
   readonly #link: Link;
-  readonly #options: InstantOptions;
-  /** The words that name the export. */
-  readonly #name: readonly string[];
-  readonly #streams: ShardStream[];
-  /** The fields of the records with which keys name other keys, by `nameOf`. */
-  readonly #links = new Map<string, ExportRecord['fields']>();
-  #covers = (_key: Uint8Array): boolean => true;
+  readonly #linkTo: InstantOptions['linkTo'];
+  readonly #reader: InstantReader;
 
   /**
    * Close the instant after use.
@@ -59,13 +28,10 @@ export class Instant {
   ): Promise<{ readonly instant: Instant; readonly rest: Rest }> {
     let before = await readRest();
     for (let attempt = 0; attempt < OPEN_ATTEMPTS; attempt++) {
-      const [reply] = await link.send([['EXPORTS', 'OPEN', options.scope, options.prefix]]);
-      if (reply.type === 'error')
-        throw new ClientError(
-          'REPLY',
-          reply.text.startsWith('ERR unknown command') ? NOT_UPGRADED : reply.text,
-        );
-      const instant = new Instant(link, options, itemsOf(reply).map(integerOf));
+      const opening = InstantReader.open(options);
+      let next = opening.next([]);
+      while (next.done !== true) next = opening.next(await link.send(next.value.commands));
+      const instant = new Instant(link, options, next.value);
       const rest = await readRest();
       if (isDeepStrictEqual(rest, before)) return { instant, rest };
       before = rest;
@@ -74,144 +40,29 @@ export class Instant {
     throw new EnvelopeError('EXPORT', 'the indexes or functions keep changing: try again later');
   }
 
-  private constructor(link: Link, options: InstantOptions, [node, id, shards]: readonly number[]) {
+  private constructor(link: Link, { linkTo }: InstantOptions, reader: InstantReader) {
     this.#link = link;
-    this.#options = options;
-    this.#name = [node, id].map(String);
-    this.#streams = Array.from(
-      { length: shards },
-      (_none, shard) => new ShardStream(link, [...this.#name, String(shard)]),
-    );
+    this.#linkTo = linkTo;
+    this.#reader = reader;
   }
 
   /** @throws ClientError with `EXPORT_LOST` if a node has lost its state */
   async *pages(): AsyncGenerator<Page> {
-    const { documents = 'marked' } = this.#options;
-    /** The stream with the next key is the last. */
-    const queue: ShardStream[] = [];
-    const enqueue = (stream: ShardStream): void => {
-      if (stream.frame[0] !== 'end')
-        queue.splice(queue.findLastIndex((other) => other.compare(stream) > 0) + 1, 0, stream);
-    };
-    for (const stream of this.#streams) {
-      await this.#readLinks(stream);
-      enqueue(stream);
-    }
-    let [bucket, entries, bytes]: [string, Entry[], number] = ['', [], 0];
-    for (let stream = queue.pop(); stream !== undefined; stream = queue.pop()) {
-      const { frame } = stream;
-      if (entries.length > 0 && (frame[0] !== 'string' || stream.bucket !== bucket || bytes >= PAGE_BYTES)) {
-        yield { bucket, records: entries };
-        [entries, bytes] = [[], 0];
+    const reading = this.#reader.pages();
+    for (let next = reading.next([]); next.done !== true;) {
+      const step = next.value;
+      if ('records' in step) {
+        yield step;
+        next = reading.next([]);
+      } else {
+        const link = (step.bucket !== undefined && this.#linkTo?.(step.bucket)) || this.#link;
+        next = reading.next(await link.send(step.commands));
       }
-      bucket = stream.bucket;
-      if (frame[0] === 'string') {
-        const [key, value] = [toBuffer(frame[1]), toBuffer(frame[2])];
-        const isDocument = isExportedDocument({ value, isDocument: frame[4] }, documents);
-        entries.push({ key, value, expiresAtMs: frame[3], ...(isDocument && { isDocument }) });
-        bytes += key.length + value.length;
-        if (!stream.advanceIfHeld()) await stream.advance();
-      } else yield* this.#pagesOfKey(stream);
-      enqueue(stream);
     }
-    if (entries.length > 0) yield { bucket, records: entries };
   }
 
-  /** Frees the nodes' states. They also do that by themselves after a while, so a failure is ignored. */
+  /** A failure is ignored. */
   async close(): Promise<void> {
-    await this.#link.send([['EXPORTS', 'CLOSE', ...this.#name]]).catch(() => {});
+    await this.#link.send([this.#reader.closing]).catch(() => {});
   }
-
-  /** Leaves the stream at its first key. */
-  async #readLinks(stream: ShardStream): Promise<void> {
-    for (let frame = await stream.advance(); frame[0] !== 'keys'; frame = await stream.advance()) {
-      if (frame[0] === 'visible') this.#covers = coverageOf(this.#options.prefix, frame[1]);
-      // The copy keeps no piece of the stream alive.
-      if (frame[0] === 'links') {
-        const { fields } = unpackRecord(frame[1], frame[2]);
-        this.#links.set(nameOf(stream.bucket, frame[1]), copyOf(fields));
-      }
-    }
-    await stream.advance();
-  }
-
-  async *#pagesOfKey(stream: ShardStream): AsyncGenerator<Page> {
-    const { warn, linkTo } = this.#options;
-    const { bucket } = stream;
-    const key = toBuffer(stream.key);
-    const linksOf: LinksOf = (other) =>
-      this.#covers(other) ? (this.#links.get(nameOf(bucket, other)) ?? null) : 'outside';
-    const kinds = this.#links.has(nameOf(bucket, key)) ? exchanges() : [];
-    let count = 0;
-    for (let frame = await stream.advance(); ; frame = await stream.advance()) {
-      if (frame[0] === 'warning') warn(frame[1]);
-      else if (frame[0] === 'records') {
-        const stored = frame[1].map((record) => unpackRecord(key, record));
-        const [completing] = kinds.flatMap(({ links }) => links?.complete(key, stored, linksOf) ?? []);
-        const records =
-          completing === undefined
-            ? stored
-            : await outcomeOf(completing, linkTo?.(bucket) ?? this.#link, warn);
-        yield { bucket, records: records.map((record) => ({ ...record, key, isFirst: count++ === 0 })) };
-      } else return;
-    }
-  }
-}
-
-class ShardStream {
-  frame: StreamFrame = ['keys'];
-  bucket = '';
-  /** The key that the frame belongs to. */
-  key: Uint8Array = new Uint8Array(0);
-  #database = 0;
-  readonly #link: Link;
-  readonly #name: readonly string[];
-  readonly #reader = new FrameReader();
-  #pieces = 0;
-
-  constructor(link: Link, name: readonly string[]) {
-    this.#link = link;
-    this.#name = name;
-  }
-
-  compare(other: ShardStream): number {
-    return this.#database - other.#database || compareBytes(this.key, other.key);
-  }
-
-  async advance(): Promise<StreamFrame> {
-    while (!this.advanceIfHeld()) {
-      const [piece] = await this.#link.ask([['EXPORTS', 'READ', ...this.#name, String(++this.#pieces)]]);
-      this.#reader.push(bulkOf(piece) ?? Buffer.alloc(0));
-    }
-    return this.frame;
-  }
-
-  /** Returns false if the next frame must be fetched first. */
-  advanceIfHeld(): boolean {
-    for (;;) {
-      const frame = this.#reader.next() as StreamFrame | undefined;
-      if (frame === undefined) return false;
-      if (frame[0] === 'failure') throw new ClientError('REPLY', frame[1]);
-      if (frame[0] === 'bucket') {
-        this.bucket = frame[1];
-        this.#database = databaseOfBucket(this.bucket, DATABASES_MAX) ?? 0;
-        continue;
-      }
-      if (frame[0] === 'string' || frame[0] === 'key') this.key = frame[1];
-      this.frame = frame;
-      return true;
-    }
-  }
-}
-
-function nameOf(bucket: string, key: Uint8Array): string {
-  return `${bucket}\0${byteTextOf(key)}`;
-}
-
-function copyOf(fields: ExportRecord['fields']): ExportRecord['fields'] {
-  const copy = (value: unknown): unknown =>
-    Array.isArray(value) ? value.map(copy) : value instanceof Uint8Array ? new Uint8Array(value) : value;
-  return Object.fromEntries(
-    Object.entries(fields).map(([name, value]) => [name, copy(value)]),
-  ) as typeof fields;
 }
