@@ -1,143 +1,185 @@
 /**
- * JSON Lines appended to a file. A crash or a full disk may leave half a line at its end, which is cut off: that event has not
- * been confirmed, so it comes again. When the path names another file or none, as after a log rotation, the target syncs the
- * old file and opens the path anew.
+ * JSON Lines appended to a file. A crash or a full disk may leave half a line at its end, and a power cut also zeros among the lines
+ * that were not synced. The file is cut before the first such line: those events have not been confirmed, so they come again. When
+ * the path names another file or none, as after a log rotation, the target syncs the old file and opens the path anew.
  */
-import { statSync } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
-import { dirname, resolve } from 'node:path';
-import { promisify } from 'node:util';
+import { Waits } from '../backup/waits.ts';
 import { EnvelopeError } from '../base/errors.ts';
-import type { Disk } from '../io/disk.ts';
-import { toDiskError } from '../io/node/disk_error.ts';
-import { tryFlock } from '../io/node/flock.ts';
+import { sometimes } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
+import { fromUtf8 } from '../codec/bytes.ts';
+import type { SharedFile } from '../io/shared_file.ts';
+import type { Steps } from '../io/steps.ts';
+import { toBuffer } from '../tools/exchange/record.ts';
 import { LINE_START, LineEncoder } from './event_json.ts';
 import type { StreamEvent } from './stream/event.ts';
-import type { Target } from './target.ts';
+import type { StreamDirectory } from './stream_directory.ts';
+import type { Target, TargetContext } from './target.ts';
 
-const SEARCH_BYTES = 64 * 1024;
+const SEARCH_BYTES = size('event-file-search-bytes', 64 * 1024, 100);
 /** A sync begins after this much, so that `confirm` has little left to wait for. */
-const UNSYNCED_BYTES_MAX = 16 * 1024 * 1024;
+const UNSYNCED_BYTES_MAX = size('event-file-unsynced-bytes', 16 * 1024 * 1024, 3000);
+const NEWLINE = 10;
 
-interface OpenFile {
-  readonly handle: FileHandle;
-  readonly identity: string;
+/** What the stream's directory remembers. All confirmed events of that file lie in its first `syncedBytes`. */
+interface Saved {
+  readonly file: string;
+  readonly syncedBytes: number;
 }
+
+type Context = Pick<TargetContext, 'directory' | 'clock'>;
 
 export class FileTarget implements Target {
-  readonly #path: string;
-  readonly #disk: Disk;
   readonly encoder = new LineEncoder();
-  #file: OpenFile;
-  /** The last lines are written while the next are made. It stays rejected after a failure. */
-  #writing = Promise.resolve();
-  /** Likewise. */
-  #syncing = Promise.resolve();
+  readonly #open: () => SharedFile;
+  readonly #directory: StreamDirectory;
+  readonly #waits: Waits;
+  #file: SharedFile;
+  /** The last lines are written while the next are made. */
+  #isWriting = false;
+  #isSyncing = false;
   #unsyncedBytes = 0;
+  /** The first failure of a write or a sync. No call succeeds after it. */
+  #failure: Error | null = null;
+  #state: 'open' | 'closing' | 'closed' = 'open';
 
-  private constructor(path: string, disk: Disk, file: OpenFile) {
-    this.#path = path;
-    this.#disk = disk;
-    this.#file = file;
+  private constructor(open: () => SharedFile, { directory, clock }: Context) {
+    this.#open = open;
+    this.#directory = directory;
+    this.#waits = new Waits(clock);
+    this.#file = open();
   }
 
-  /** @throws EnvelopeError `USAGE`, `LOCKED`; DiskError */
-  static async open(given: string, disk: Disk): Promise<FileTarget> {
-    const path = resolve(given);
-    return new FileTarget(path, disk, await openFile(path, disk));
-  }
-
-  async write(events: readonly StreamEvent[]): Promise<void> {
-    await this.#followRotation();
-    this.#writing = this.#append(this.encoder.encode(events));
-    this.#writing.catch(() => {});
-  }
-
-  onMoment(): Promise<void> {
-    return this.#followRotation();
-  }
-
-  async confirm(): Promise<void> {
-    await this.#writing;
-    await this.#sync();
-  }
-
-  async close(): Promise<void> {
-    await this.#writing.catch(() => {});
-    await this.#syncing.catch(() => {});
-    await this.#file.handle.close();
-  }
-
-  async #append(lines: Buffer): Promise<void> {
-    const { handle } = this.#file;
+  /** @param open Opens the file that the path names then. @throws EnvelopeError `USAGE`, `LOCKED`; DiskError */
+  static *open(open: () => SharedFile, context: Context): Steps<FileTarget> {
+    const target = new FileTarget(open, context);
     try {
-      for (let at = 0; at < lines.length;) at += (await handle.write(lines, at)).bytesWritten;
+      yield* target.#prepare();
+      return target;
     } catch (error) {
-      // If this fails too, the next start cuts the line.
-      await cutTornLine(handle, this.#path).catch(() => {});
-      throw toDiskError('append', this.#path, error);
+      target.close();
+      throw error;
     }
-    this.#unsyncedBytes += lines.length;
-    if (this.#unsyncedBytes >= UNSYNCED_BYTES_MAX) this.#sync().catch(() => {});
   }
 
-  #sync(): Promise<void> {
-    const { handle } = this.#file;
+  *write(events: readonly StreamEvent[]): Steps<void> {
+    yield* this.onMoment();
+    const lines = this.encoder.encode(events);
+    this.#isWriting = true;
+    this.#file.append(lines, (error) => {
+      this.#isWriting = false;
+      this.#unsyncedBytes += lines.length;
+      this.#onEnded(error);
+    });
+  }
+
+  /** Follows a rotation. */
+  *onMoment(): Steps<void> {
+    yield* this.#until(() => !this.#isWriting);
+    if (this.#file.isNamed()) return;
+    yield* this.confirm();
+    const next = this.#open();
+    this.#file.close();
+    this.#file = next;
+    yield* this.#prepare();
+  }
+
+  *confirm(): Steps<void> {
+    yield* this.#until(() => !this.#isWriting && !this.#isSyncing);
+    this.#sync();
+    yield* this.#until(() => !this.#isSyncing);
+    const saved: Saved = { file: this.#file.id, syncedBytes: this.#file.size() };
+    if (saved.syncedBytes !== this.#confirmedBytes) yield* this.#directory.save(saved);
+  }
+
+  close(): void {
+    if (this.#state !== 'open') return;
+    this.#state = 'closing';
+    this.#onEnded(null);
+  }
+
+  /** Null if the directory does not know this file. */
+  get #confirmedBytes(): number | null {
+    const saved = this.#directory.state as Saved | null;
+    return saved?.file === this.#file.id ? saved.syncedBytes : null;
+  }
+
+  *#prepare(): Steps<void> {
+    const file = this.#file;
+    cutAfterLastLine(file, yield* firstZeroIn(file, this.#confirmedBytes ?? file.size()));
+    yield (done) => file.syncName(done);
+    yield* this.confirm();
+  }
+
+  *#until(condition: () => boolean): Steps<void> {
+    yield* this.#waits.until(condition);
+    if (this.#failure !== null) throw this.#failure;
+    if (this.#state !== 'open') throw new EnvelopeError('CLOSED', `${this.#file.path} is closed`);
+  }
+
+  #sync(): void {
+    this.#isSyncing = true;
     this.#unsyncedBytes = 0;
-    this.#syncing = this.#syncing.then(() =>
-      handle.datasync().catch((error: unknown) => {
-        throw toDiskError('sync', this.#path, error);
-      }),
-    );
-    return this.#syncing;
+    this.#file.sync((error) => {
+      this.#isSyncing = false;
+      this.#onEnded(error);
+    });
   }
 
-  async #followRotation(): Promise<void> {
-    await this.#writing;
-    const named = statSync(this.#path, { bigint: true, throwIfNoEntry: false });
-    if (named !== undefined && identityOf(named) === this.#file.identity) return;
-    await this.confirm();
-    await this.close();
-    this.#file = await openFile(this.#path, this.#disk);
+  #onEnded(error: Error | null): void {
+    this.#failure ??= error;
+    this.#waits.wake();
+    const isHealthy = this.#failure === null && this.#state === 'open';
+    if (isHealthy && !this.#isSyncing && this.#unsyncedBytes >= UNSYNCED_BYTES_MAX.value) this.#sync();
+    if (this.#isWriting || this.#isSyncing) return;
+    if (this.#failure !== null) this.#dropDamage(this.#failure);
+    if (this.#state !== 'closing') return;
+    this.#state = 'closed';
+    this.#file.close();
   }
-}
 
-function identityOf({ dev, ino }: { dev: bigint; ino: bigint }): string {
-  return `${dev} ${ino}`;
-}
-
-async function openFile(path: string, disk: Disk): Promise<OpenFile> {
-  let handle: FileHandle | undefined;
-  try {
-    if (statSync(path, { throwIfNoEntry: false })?.isFile() === false)
-      throw new EnvelopeError('USAGE', `${path} is no regular file: name one, or use standard output`);
-    handle = await open(path, 'a+', 0o600);
-    if (tryFlock(handle.fd) === 'busy')
-      throw new EnvelopeError('LOCKED', `another process writes to ${path}`);
-    await cutTornLine(handle, path);
-    await promisify(disk.syncDirectory).call(disk, dirname(path));
-    return { handle, identity: identityOf(await handle.stat({ bigint: true })) };
-  } catch (error) {
-    await handle?.close();
-    throw error instanceof EnvelopeError ? error : toDiskError('open', path, error);
+  /** After a failed sync, the kernel may go on showing lines that the disk lacks, and report later syncs as successful. */
+  #dropDamage(failure: Error): void {
+    const file = this.#file;
+    const isOfSync = 'operation' in failure && failure.operation === 'sync';
+    try {
+      cutAfterLastLine(file, Math.min(file.size(), (isOfSync ? this.#confirmedBytes : null) ?? Infinity));
+    } catch (error) {
+      // The next start cuts half a line, and the first failure is the one to report.
+      if (!(error instanceof EnvelopeError)) throw error;
+    }
   }
 }
 
-/** @throws EnvelopeError `USAGE` if the unfinished line is not an event's. */
-async function cutTornLine(handle: FileHandle, path: string): Promise<void> {
-  const { size } = await handle.stat();
-  const read = async (from: number, to: number): Promise<Buffer> =>
-    (await handle.read(Buffer.alloc(to - from), 0, to - from, from)).buffer;
+/** Returns the file's size if there is none. No line has a zero. */
+function* firstZeroIn(file: SharedFile, from: number): Steps<number> {
+  const size = file.size();
+  for (let start = from; start < size; start += SEARCH_BYTES.value) {
+    const found = toBuffer(file.read(start, Math.min(SEARCH_BYTES.value, size - start))).indexOf(0);
+    if (found >= 0) {
+      sometimes('a power cut has left zeros in a file of events');
+      return start + found;
+    }
+    yield null;
+  }
+  return size;
+}
+
+/** Keeps the whole lines before `end`. @throws EnvelopeError `USAGE` if the unfinished line is not an event's. */
+function cutAfterLastLine(file: SharedFile, end: number): void {
   let lineAt = 0;
-  for (let end = size; end > 0 && lineAt === 0; end -= SEARCH_BYTES) {
-    const start = Math.max(0, end - SEARCH_BYTES);
-    const found = (await read(start, end)).lastIndexOf('\n');
-    if (found >= 0) lineAt = start + found + 1;
+  for (let to = end; to > 0 && lineAt === 0; to -= SEARCH_BYTES.value) {
+    const from = Math.max(0, to - SEARCH_BYTES.value);
+    const found = toBuffer(file.read(from, to - from)).lastIndexOf(NEWLINE);
+    if (found >= 0) lineAt = from + found + 1;
   }
-  if (lineAt === size) return;
+  if (lineAt === file.size()) return;
   // After a power failure, some file systems show zeros in place of what was not synced.
-  const begins = String(await read(lineAt, Math.min(size, lineAt + LINE_START.length))).replace(/\0+$/, '');
+  const begins = fromUtf8(file.read(lineAt, Math.min(end - lineAt, LINE_START.length))).replace(/\0+$/, '');
   if (!LINE_START.startsWith(begins))
-    throw new EnvelopeError('USAGE', `${path} ends with something other than an event: name another file`);
-  await handle.truncate(lineAt);
+    throw new EnvelopeError(
+      'USAGE',
+      `${file.path} ends with something other than an event: name another file`,
+    );
+  file.truncate(lineAt);
 }

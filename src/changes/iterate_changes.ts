@@ -9,12 +9,16 @@ import { parseAddresses } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { formatBytes } from '../display/figures.ts';
+import { NodeClock } from '../io/node/clock.ts';
+import { nodeCompressions } from '../io/node/compression.ts';
+import { runToEnd } from '../io/node/run_to_end.ts';
+import type { Steps } from '../io/steps.ts';
 import type { ChangesOptions } from './changes_options.ts';
 import { Handled, type LastIds } from './handled.ts';
+import { openDirectory } from './open_directory.ts';
 import { type OpenSource, openCluster, openHistory } from './open_source.ts';
 import type { Switch } from './stream/change_stream.ts';
 import { INCLUDED, type StreamEvent } from './stream/event.ts';
-import { StreamDirectory } from './stream_directory.ts';
 import { describeSwitch, StreamRun } from './stream_run.ts';
 import type { Target } from './target.ts';
 import { TroubleNotes } from './trouble_notes.ts';
@@ -29,16 +33,16 @@ class Handover implements Target {
   #isClosed = false;
   #wake = (): void => {};
 
-  write(events: readonly StreamEvent[]): Promise<void> {
-    return new Promise((done) => {
-      this.#write = { events, done };
+  *write(events: readonly StreamEvent[]): Steps<void> {
+    yield (done) => {
+      this.#write = { events, done: () => queueMicrotask(() => done(null)) };
       this.#wake();
-    });
+    };
   }
 
-  async confirm(): Promise<void> {}
+  *confirm(): Steps<void> {}
 
-  async close(): Promise<void> {
+  close(): void {
     this.#isClosed = true;
     this.#wake();
   }
@@ -69,7 +73,7 @@ export async function* iterateChanges(options: ChangesOptions): AsyncGenerator<S
     .catch((error: unknown) => error)
     .finally(() => {
       options.signal?.removeEventListener('abort', onAbort);
-      return handover.close();
+      handover.close();
     });
   let isLeft = true;
   try {
@@ -96,7 +100,7 @@ async function run(options: ChangesOptions, target: Handover, signal: AbortSigna
   check(options);
   const filter = { buckets, prefixes: prefixes.map((one) => (typeof one === 'string' ? utf8(one) : one)) };
   const start = from === 'snapshot' ? 'snapshot' : 'changes';
-  const directory = await StreamDirectory.open(data, 'an iterator');
+  const directory = await openDirectory(data, 'an iterator');
   try {
     target.handled = new Handled((directory.state as LastIds | null) ?? {});
     const { source, close } = await openSource(options, directory.name);
@@ -105,20 +109,24 @@ async function run(options: ChangesOptions, target: Handover, signal: AbortSigna
       if (done.keys > 0) process.emitWarning(describeSwitch(done));
     };
     try {
-      await new StreamRun({
-        source,
-        directory,
-        target,
-        filter,
-        included,
-        start,
-        signal,
-        onEvent,
-        onSwitch,
-      }).run();
+      await runToEnd(
+        new StreamRun({
+          clock: new NodeClock(),
+          compressions: nodeCompressions,
+          source,
+          directory,
+          target,
+          filter,
+          included,
+          start,
+          signal,
+          onEvent,
+          onSwitch,
+        }).run(),
+      );
     } finally {
       close();
-      if (data !== null) await directory.save(target.handled.ids);
+      if (data !== null) await runToEnd(directory.save(target.handled.ids));
     }
   } finally {
     directory.close();

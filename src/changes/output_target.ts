@@ -1,7 +1,7 @@
 /** JSON Lines on standard output. A slow reader makes the stream wait. */
 import { fdatasync, fstatSync, writeFileSync } from 'node:fs';
-import { promisify } from 'node:util';
 import { attempt, toDiskError } from '../io/node/disk_error.ts';
+import type { Steps } from '../io/steps.ts';
 import { LineEncoder } from './event_json.ts';
 import type { StreamEvent } from './stream/event.ts';
 import type { Target } from './target.ts';
@@ -23,24 +23,21 @@ export class OutputTarget implements Target {
     output.on('error', () => {});
   }
 
-  async write(events: readonly StreamEvent[]): Promise<void> {
+  *write(events: readonly StreamEvent[]): Steps<void> {
     const lines = this.encoder.encode(events);
     // Node's stream for a file takes a short write, as on a full disk, for a whole one.
     if (this.#isFile) return attempt('append', NAME, () => writeFileSync(this.#output.fd, lines));
-    await new Promise<void>((resolve, reject) => {
+    yield (done) =>
       this.#output.write(lines, (error?: NodeJS.ErrnoException | null) => {
-        if (!error) resolve();
-        else reject(error.code === 'EPIPE' ? new ReaderGone() : toDiskError('append', NAME, error));
+        if (!error) done(null);
+        else done(error.code === 'EPIPE' ? new ReaderGone() : toDiskError('append', NAME, error));
       });
-    });
   }
 
-  async confirm(): Promise<void> {
+  *confirm(): Steps<void> {
     if (!this.#isFile) return;
-    await promisify(fdatasync)(this.#output.fd).catch((error: unknown) => {
-      throw toDiskError('sync', NAME, error);
-    });
+    yield (done) => fdatasync(this.#output.fd, (error) => done(error && toDiskError('sync', NAME, error)));
   }
 
-  async close(): Promise<void> {}
+  close(): void {}
 }

@@ -1,14 +1,12 @@
-/** Runs a change stream into a target, on this machine's disk and clock, until it is stopped or fails. */
+/** Runs a change stream into a target until it is stopped or fails. */
 
 import type { FollowerEvent } from '../backup/follower/follower.ts';
 import type { Source } from '../backup/follower/source.ts';
+import type { ReplayOptions } from '../backup/restore/replay.ts';
+import { onAbort } from '../base/abort.ts';
 import { counted } from '../base/counted.ts';
 import { toError } from '../base/errors.ts';
-import { NodeClock } from '../io/node/clock.ts';
-import { nodeCompressions } from '../io/node/compression.ts';
-import { runToEnd } from '../io/node/run_to_end.ts';
-import type { Steps } from '../io/steps.ts';
-import type { RunBuilder } from '../lsm/run_builder.ts';
+import { resultOf, runSteps, type Steps, type Wait } from '../io/steps.ts';
 import { DEFAULTS } from '../lsm/store_options.ts';
 import { ChangeStream, type Sink, type StreamStep, type Switch } from './stream/change_stream.ts';
 import type { ChangeFilter, Included } from './stream/event.ts';
@@ -18,7 +16,9 @@ import type { Target } from './target.ts';
 /** An idle stream notices a stop within this time. */
 const WAIT_MS = 250;
 
-export interface RunOptions {
+/** Without a `runBuilder` in `tuning`, this thread writes the tables. */
+export interface RunOptions
+  extends Pick<ReplayOptions, 'clock' | 'compressions' | 'memtableBytes' | 'tuning'> {
   readonly source: Source;
   readonly directory: StreamDirectory;
   readonly target: Target;
@@ -30,8 +30,6 @@ export interface RunOptions {
   readonly onEvent: (event: FollowerEvent) => void;
   /** The stores get a quarter of it for their memtables. Default: as for a restore. */
   readonly memoryBytes?: number;
-  /** Without one, this thread writes the tables. */
-  readonly runBuilder?: RunBuilder;
   /** Asked before each step. The run ends when it says so. */
   readonly isDone?: (stream: ChangeStream) => boolean;
   readonly onSwitch: (done: Switch) => void;
@@ -52,69 +50,62 @@ export class StreamRun {
   #isStopped = false;
   /** While a base is taken, no event is written, and a stop need not wait for the step. */
   #isStoppedEarly = false;
+  /** Ends the wait that the target is in. */
+  #endWait: ((error: Error | null) => void) | null = null;
 
   constructor(options: RunOptions) {
     this.#options = options;
   }
 
   /** Returns when it is done, or after `stop`. The caller closes the target, the source and the directory. */
-  async run(): Promise<void> {
-    const {
-      source,
-      directory,
-      target,
-      filter,
-      start,
-      signal,
-      onEvent,
-      onStep,
-      onSwitch,
-      runBuilder,
-      memoryBytes,
-      isDone,
-      included = [],
-    } = this.#options;
-    const run = <Value>(steps: Steps<Value>): Promise<Value> =>
-      runToEnd(steps, () => (signal.aborted || this.#isStoppedEarly ? new Error('stopped') : null));
+  *run(): Steps<void> {
+    const { directory, target, signal, onStep, memoryBytes, isDone, tuning, ...shared } = this.#options;
+    const { source, clock } = shared;
+    const whyStop = (): Error | null =>
+      signal.aborted || this.#isStoppedEarly ? new Error('stopped') : null;
+    const run = <Value>(steps: Steps<Value>): Steps<Value> =>
+      resultOf(
+        (done) => runSteps(steps, clock, whyStop, done),
+        () => {},
+      );
+    const onMoment = target.onMoment?.bind(target);
     const sink: Sink = {
       encoder: target.encoder,
-      write: (events) => awaiting(() => target.write(events), signal),
-      ...(target.onMoment && { onMoment: (view) => awaiting(async () => target.onMoment?.(view), signal) }),
-      confirm: () => awaiting(() => target.confirm(), signal),
+      write: (events) => this.#untilAborted(target.write(events)),
+      ...(onMoment && { onMoment: (view) => this.#untilAborted(onMoment(view)) }),
+      confirm: () => this.#untilAborted(target.confirm()),
     };
-    // A replay by itself never reclaims dead bytes, since a restore is soon over.
-    const tuning = { reclaimAfterMs: DEFAULTS.reclaimAfterMs, ...(runBuilder && { runBuilder }) };
-    const seams = { tuning, disk: directory.disk, clock: new NodeClock(), compressions: nodeCompressions };
-    const onAbort = (): void => source.interrupt();
-    signal.addEventListener('abort', onAbort);
+    signal.throwIfAborted();
+    const stopListening = onAbort(signal, () => {
+      source.interrupt();
+      clock.later(() => this.#endWait?.(toError(signal.reason)));
+    });
     try {
-      const stream = await run(
+      const stream = yield* run(
         ChangeStream.open({
-          ...seams,
+          ...shared,
+          disk: directory.disk,
           directory: directory.path,
+          // A replay by itself never reclaims dead bytes, since a restore is soon over.
+          tuning: { reclaimAfterMs: DEFAULTS.reclaimAfterMs, ...tuning },
           ...(memoryBytes && { memtablesBytes: memoryBytes / 4 }),
-          source,
           sink,
-          filter,
-          included,
-          start,
-          onEvent,
-          onSwitch,
         }),
       );
       this.stream = stream;
       while (!this.#isStopped && !isDone?.(stream)) {
         signal.throwIfAborted();
-        const step = await run(stream.next(WAIT_MS));
+        const step = yield* run(stream.next(WAIT_MS));
         onStep?.(step, stream);
       }
-      await run(stream.checkpoint());
+      yield* run(stream.checkpoint());
     } catch (error) {
       signal.throwIfAborted();
       if (!this.#isStoppedEarly) throw error;
     } finally {
-      signal.removeEventListener('abort', onAbort);
-      await new Promise<void>((resolve) => (this.stream ? this.stream.close(resolve) : resolve()));
+      stopListening();
+      const { stream } = this;
+      if (stream !== null) yield (done) => stream.close(() => done(null));
     }
   }
 
@@ -124,22 +115,35 @@ export class StreamRun {
     this.#isStoppedEarly ||= this.stream?.isTakingBase ?? true;
     if (this.#isStoppedEarly) this.#options.source.interrupt();
   }
-}
 
-/** Waits for the call, but no longer than until the signal. */
-function* awaiting(call: () => Promise<void>, signal: AbortSignal): Steps<void> {
-  yield (done) => {
-    signal.throwIfAborted();
-    let onAbort = (): void => {};
-    new Promise<void>((resolve, reject) => {
-      onAbort = () => reject(signal.reason);
-      signal.addEventListener('abort', onAbort);
-      call().then(resolve, reject);
-    })
-      .finally(() => signal.removeEventListener('abort', onAbort))
-      .then(
-        () => done(null),
-        (error: unknown) => done(toError(error)),
-      );
-  };
+  /** Runs a call of the target. The signal ends its waits, since a reader or a server may never answer. */
+  *#untilAborted(call: Steps<void>): Steps<void> {
+    this.#options.signal.throwIfAborted();
+    for (let next = call.next(); next.done !== true;) {
+      try {
+        yield next.value && this.#abortable(next.value);
+      } catch (error) {
+        next = call.throw(error);
+        continue;
+      }
+      next = call.next();
+    }
+  }
+
+  #abortable(wait: Wait): Wait {
+    return (done) => {
+      this.#options.signal.throwIfAborted();
+      const end = (error: Error | null): void => {
+        if (this.#endWait !== end) return;
+        this.#endWait = null;
+        done(error);
+      };
+      this.#endWait = end;
+      try {
+        wait(end);
+      } catch (error) {
+        end(toError(error));
+      }
+    };
+  }
 }

@@ -1,27 +1,25 @@
-/** Where the events of a change stream go: a sink with promises, and the retries that those over a network share. */
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { EventEncoder, StreamEvent } from './stream/event.ts';
-import type { MomentView } from './stream/moment_view.ts';
+/** Where the events of a change stream go, and the retries that the targets on a network share. */
+import { Waits } from '../backup/waits.ts';
+import { onAbort } from '../base/abort.ts';
+import type { Clock } from '../io/clock.ts';
+import type { Random } from '../io/random.ts';
+import type { Steps } from '../io/steps.ts';
+import type { Sink } from './stream/change_stream.ts';
 import type { StreamDirectory } from './stream_directory.ts';
 
 const FIRST_PAUSE_MS = 100;
 const PAUSE_MS_MAX = 5000;
 
-export interface Target {
-  /** See `Sink`. */
-  readonly encoder?: EventEncoder;
-  /** Takes the next events, in order. It may hold a bounded number back until `onMoment` or `confirm`. */
-  write(events: readonly StreamEvent[]): Promise<void>;
-  /** See `Sink`. */
-  onMoment?(view: MomentView): Promise<void>;
-  /** Returns once the target cannot lose the written events unnoticed. The stream's position advances after that. */
-  confirm(): Promise<void>;
+/** `confirm` returns once the target cannot lose the written events unnoticed. */
+export interface Target extends Sink {
   /** It may interrupt one of the other calls. */
-  close(): Promise<void>;
+  close(): void;
 }
 
 export interface TargetContext {
   readonly directory: StreamDirectory;
+  readonly clock: Clock;
+  readonly random: Random;
   /** Ends all retries. */
   readonly signal: AbortSignal;
   /** Gets each failure that is retried, and null after each success. */
@@ -35,20 +33,27 @@ export interface TargetContext {
 export class Trouble extends Error {}
 
 /** Repeats the attempt for as long as it throws `Trouble`. */
-export async function retrying<Value>(
-  { signal, onTrouble }: TargetContext,
-  attempt: () => Promise<Value>,
-): Promise<Value> {
+export function* retrying<Value>(
+  { clock, signal, onTrouble }: TargetContext,
+  attempt: () => Steps<Value>,
+): Steps<Value> {
   for (let failures = 0; ; failures++) {
+    signal.throwIfAborted();
     try {
-      const value = await attempt();
+      const value = yield* attempt();
       onTrouble(null);
       return value;
     } catch (error) {
       signal.throwIfAborted();
       if (!(error instanceof Trouble)) throw error;
       onTrouble(error);
-      await sleep(pauseMsAfter(failures), undefined, { signal });
+    }
+    const waits = new Waits(clock);
+    const stopListening = onAbort(signal, () => waits.wake());
+    try {
+      yield* waits.until(() => signal.aborted, pauseMsAfter(failures));
+    } finally {
+      stopListening();
     }
   }
 }

@@ -3,13 +3,18 @@ import { parseHost } from '../base/address.ts';
 import { counted } from '../base/counted.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { Goal } from '../changes/goal.ts';
+import { openDirectory } from '../changes/open_directory.ts';
 import { type OpenSource, openNoSource } from '../changes/open_source.ts';
 import { ReaderGone } from '../changes/output_target.ts';
 import { RedisTarget } from '../changes/redis/redis_target.ts';
-import { StreamDirectory } from '../changes/stream_directory.ts';
+import type { StreamDirectory } from '../changes/stream_directory.ts';
 import { describeSwitch, StreamRun } from '../changes/stream_run.ts';
 import type { Target } from '../changes/target.ts';
 import { utf8 } from '../codec/bytes.ts';
+import { NodeClock } from '../io/node/clock.ts';
+import { nodeCompressions } from '../io/node/compression.ts';
+import { NodeRandom } from '../io/node/random.ts';
+import { runToEnd } from '../io/node/run_to_end.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
 import { listOf, UsageError, type Values } from './args.ts';
 import { ChangesReport } from './changes_report.ts';
@@ -54,6 +59,7 @@ class ChangesCommand {
   readonly #address: string;
   readonly #values: Values;
   readonly #report: ChangesReport;
+  readonly #clock = new NodeClock();
   readonly #ending = new AbortController();
   readonly #endsByItself: boolean;
   #target: Target | null = null;
@@ -74,7 +80,7 @@ class ChangesCommand {
     const chosen = chooseTarget(values);
     const startMs = this.#startMs();
     const data = values.data === '' ? null : givenPath(String(values.data));
-    const directory = await StreamDirectory.open(data, chosen.sort);
+    const directory = await openDirectory(data, chosen.sort);
     let source: OpenSource | null = null;
     try {
       const stage = RedisTarget.stageIn(directory);
@@ -91,6 +97,8 @@ class ChangesCommand {
         report.progress.note(`setting the expiries: ${counted(keys, 'key')}`);
       const target = await chosen.open({
         directory,
+        clock: this.#clock,
+        random: new NodeRandom(),
         signal,
         onTrouble,
         onProgress,
@@ -108,8 +116,7 @@ class ChangesCommand {
       } else if (!(error instanceof ReaderGone)) throw explained(error);
     } finally {
       report.progress.end();
-      // It must not keep the directory from being closed.
-      void this.#target?.close().catch(() => {});
+      this.#target?.close();
       source?.close();
       directory.close();
     }
@@ -145,7 +152,9 @@ class ChangesCommand {
       start: String(values.from).trim() === 'snapshot' ? 'snapshot' : 'changes',
       signal: this.#ending.signal,
       memoryBytes: Number(values['memory-bytes']),
-      runBuilder: new ThreadRunBuilder('auto'),
+      clock: this.#clock,
+      compressions: nodeCompressions,
+      tuning: { runBuilder: new ThreadRunBuilder('auto') },
       onEvent: report.onEvent,
       onSwitch: (done) => report.say(describeSwitch(done)),
       onStep: (step, stream) => report.onStep(step, stream),
@@ -153,7 +162,7 @@ class ChangesCommand {
     });
     this.#run = run;
     this.#isFollowing = true;
-    await run.run();
+    await runToEnd(run.run());
     this.#isFollowing = false;
     const { stream } = run;
     if (stream?.follower.moment)
@@ -169,7 +178,7 @@ class ChangesCommand {
   async #conclude(redis: RedisTarget): Promise<void> {
     const report = this.#report;
     if (this.#values.finish === true) {
-      await redis.finish();
+      await runToEnd(redis.finish());
       report.say('finished: Redis is no longer kept in step');
     }
     if (redis.omissions.length === 0) return;

@@ -1,9 +1,14 @@
+import { resolve } from 'node:path';
 import { FileTarget } from '../changes/file_target.ts';
+import { KafkaTarget } from '../changes/kafka/kafka_target.ts';
 import { parseKafkaUrl } from '../changes/kafka/kafka_url.ts';
 import { OutputTarget } from '../changes/output_target.ts';
 import { RedisTarget } from '../changes/redis/redis_target.ts';
 import { INCLUDED, type Included } from '../changes/stream/event.ts';
 import type { Target, TargetContext } from '../changes/target.ts';
+import { seamsFor } from '../client/seams.ts';
+import { runToEnd } from '../io/node/run_to_end.ts';
+import { NodeSharedFile } from '../io/node/shared_file.ts';
 import { parseRedisUrl } from '../tools/exchange/from_redis/redis_url.ts';
 import { listOf, UsageError, type Values } from './args.ts';
 import { givenPath } from './given.ts';
@@ -45,7 +50,11 @@ export function chooseTarget(values: Values): ChosenTarget {
   if (isKafka) return kafkaTarget(to, values);
   if (isRedis) return redisTarget(to, values);
   if (isOutput) return { sort: LINES, open: async () => new OutputTarget(process.stdout) };
-  return { sort: LINES, open: ({ directory }) => FileTarget.open(to, directory.disk) };
+  return {
+    sort: LINES,
+    open: (context) =>
+      runToEnd(FileTarget.open(() => new NodeSharedFile(resolve(to), context.directory.disk), context)),
+  };
 }
 
 /** @throws UsageError */
@@ -76,10 +85,10 @@ function kafkaTarget(url: string, values: Values): ChosenTarget {
     sort: `the Kafka topic ${place.value.topic}${hasSchemas ? ' with schemas' : ''}`,
     async open(context) {
       // The client is large, so nothing else loads it.
-      const { KafkaTarget } = await import('../changes/kafka/kafka_target.ts');
-      return await KafkaTarget.open(
-        { ...place.value, access, mechanism, hasSchemas, version: version() },
-        context,
+      const { LibraryClient } = await import('../changes/kafka/library_client.ts');
+      const client = new LibraryClient({ ...place.value, access, mechanism }, context.signal);
+      return await runToEnd(
+        KafkaTarget.open({ ...place.value, client, hasSchemas, version: version() }, context),
       );
     },
   };
@@ -94,9 +103,9 @@ function redisTarget(url: string, values: Values): ChosenTarget {
   if (String(values.from).trim() !== 'snapshot')
     throw new UsageError('Redis needs every key before its changes: leave out --from');
   const access = accessOfUrl(values, 'to', place.value.access, 'rediss');
-  const options = { ...place.value, access, overwrites: values.overwrite === true };
+  const options = { address: place.value.address, database, overwrites: values.overwrite === true };
   return {
     sort: database === null ? 'Redis' : `Redis' database ${database}`,
-    open: (context) => RedisTarget.open(options, context),
+    open: (context) => runToEnd(RedisTarget.open({ ...options, seams: seamsFor(access) }, context)),
   };
 }

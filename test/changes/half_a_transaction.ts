@@ -35,5 +35,5 @@ export function inHalfATransaction() {
     expect(moments).toBeLessThan(100);
     changes.run(changes.stream.next(60_000), write);
   }
-  return { changes, keys, counts };
+  return { rig, changes, keys, counts };
 }

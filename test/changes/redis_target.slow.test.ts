@@ -1,11 +1,16 @@
 /** What keeps a real Redis right when events repeat, and when Redis changes behind the stream's back. */
+import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { setTinySizes } from '../../src/base/sizes.ts';
+import { openDirectory } from '../../src/changes/open_directory.ts';
 import { type RedisOptions, RedisTarget } from '../../src/changes/redis/redis_target.ts';
 import type { KeyEvent } from '../../src/changes/stream/event.ts';
 import type { MomentView } from '../../src/changes/stream/moment_view.ts';
-import { StreamDirectory } from '../../src/changes/stream_directory.ts';
+import { NODE_SEAMS } from '../../src/client/seams.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
+import { NodeClock } from '../../src/io/node/clock.ts';
+import { NodeRandom } from '../../src/io/node/random.ts';
+import { runToEnd } from '../../src/io/node/run_to_end.ts';
 import { ChangesRig } from '../backup/changes_rig.ts';
 import { EXPIRY, HOST, RealRedis, range } from '../exchange/real_redis.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
@@ -22,11 +27,13 @@ function push(index: number, fields: Partial<KeyEvent> = {}): KeyEvent {
 
 async function start(...config: string[]) {
   const redis = await RealRedis.start({ config });
-  const directory = await StreamDirectory.open(null, 'Redis');
+  const directory = await openDirectory(null, 'Redis');
   onTestFinished(() => directory.close());
   const warnings: string[] = [];
   const context = {
     directory,
+    clock: new NodeClock(),
+    random: new NodeRandom(),
     signal: new AbortController().signal,
     onTrouble: (_error: Error | null): void => {},
     onProgress() {},
@@ -34,8 +41,8 @@ async function start(...config: string[]) {
   };
   /** Each call is another run of the same stream. */
   const open = async (options: Partial<RedisOptions> = {}): Promise<RedisTarget> => {
-    const place = { address: { host: HOST, port: redis.port }, access: {}, database: null };
-    const target = await RedisTarget.open({ ...place, overwrites: false, ...options }, context);
+    const place = { address: { host: HOST, port: redis.port }, seams: NODE_SEAMS, database: null };
+    const target = await runToEnd(RedisTarget.open({ ...place, overwrites: false, ...options }, context));
     onTestFinished(() => target.close());
     return target;
   };
@@ -49,14 +56,14 @@ const PLAIN_MOMENT = {
 } as unknown as MomentView;
 
 async function send(target: RedisTarget, ...events: KeyEvent[]): Promise<void> {
-  await target.write(events);
-  await target.onMoment(PLAIN_MOMENT);
+  await runToEnd(target.write(events));
+  await runToEnd(target.onMoment(PLAIN_MOMENT));
 }
 
 /** Gives Redis the events since the last call, and the stream's moment. */
 async function pass(changes: ChangesRig, target: RedisTarget): Promise<void> {
-  await target.write(changes.events.splice(0));
-  await target.onMoment(changes.view());
+  await runToEnd(target.write(changes.events.splice(0)));
+  await runToEnd(target.onMoment(changes.view()));
 }
 
 function following() {
@@ -86,9 +93,9 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     const target = await open();
     const large = { transaction: 'abc:', after: new Uint8Array(600_000) };
     for (const index of [1, 2, 3])
-      await target.write([sampleEvent(index, { ...large, key: utf8(`${index}`) })]);
+      await runToEnd(target.write([sampleEvent(index, { ...large, key: utf8(`${index}`) })]));
     expect(await redis.text('EXISTS', '1', '2', '3')).toBe('0');
-    await target.write([sampleEvent(4)]);
+    await runToEnd(target.write([sampleEvent(4)]));
     expect(await redis.text('EXISTS', '1', '2', '3', 'k')).toBe('3');
   });
 
@@ -105,7 +112,7 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     const next = await open();
     changes.take();
     await pass(changes, next);
-    await next.finish();
+    await runToEnd(next.finish());
     const [one, other] = await lists();
     expect([one, other]).toEqual([
       other,
@@ -114,6 +121,37 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
         .join(' '),
     ]);
     expect(await redis.text('DBSIZE')).toBe('2');
+  });
+
+  it('shows the next transactions whole after a restart between the parts of one', async () => {
+    const { redis, open } = await start();
+    const { rig, changes, keys } = inHalfATransaction();
+    const first = await open();
+    await pass(changes, first);
+    await runToEnd(first.confirm());
+    rig.client().ask(`TXN THEN 3 RPUSH ${keys[0]} next 3 RPUSH ${keys[1]} next`);
+    rig.run(1000);
+    changes.take();
+    const next = await open();
+    await runToEnd(next.write(changes.events.splice(0)));
+    const lastOf = (key: string) => redis.text('LINDEX', key, '-1');
+    for (const wait of next.onMoment(changes.view())) {
+      if (wait !== null) await promisify(wait)();
+      expect(await lastOf(keys[0])).toBe(await lastOf(keys[1]));
+    }
+    expect(await lastOf(keys[0])).toBe('next');
+  });
+
+  it('says so while a transaction is too large for one MULTI', async () => {
+    setTinySizes(['redis-multi-bytes']);
+    onTestFinished(() => setTinySizes([]));
+    const { open, warnings } = await start();
+    const part = { transaction: 'abc:', after: new Uint8Array(1500) };
+    await send(await open(), ...[1, 2, 3].map((index) => sampleEvent(index, part)));
+    expect(warnings).toEqual([
+      expect.stringMatching(/^a transaction is too large.*may show parts/),
+      'Redis shows only whole transactions again',
+    ]);
   });
 
   it('shows whole transactions while it works off more than fits into a MULTI, also through a restart', async () => {
@@ -138,13 +176,13 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     for (const [at, event] of events.entries()) {
       if (at === events.length >> 1) {
         target = await open();
-        await target.write(events.slice(0, at));
+        await runToEnd(target.write(events.slice(0, at)));
       }
-      await target.write([event]);
+      await runToEnd(target.write([event]));
       expect((await amounts()).reduce((sum, amount) => sum + amount)).toBe(0);
     }
     expect(await redis.text('EXISTS', filler)).toBe('1');
-    await target.onMoment(changes.view());
+    await runToEnd(target.onMoment(changes.view()));
     expect(await amounts()).toEqual([0, 20, -20]);
   });
 
@@ -226,17 +264,20 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     const { redis, open, context } = await start();
     const target = await open();
     await send(target, sampleEvent(1));
-    await target.confirm();
+    await runToEnd(target.confirm());
     const { owed: _owed, ...asIn200 } = context.directory.state as { owed: unknown };
-    await context.directory.save(asIn200);
+    await runToEnd(context.directory.save(asIn200));
     await redis.text('PEXPIREAT', 'k', String(5e13 + Number(EXPIRY)));
+    await redis.text('HSET', 'hash', 'timed', '1', 'lasting', '2');
+    await redis.text('HPEXPIREAT', 'hash', String(5e13 + Number(EXPIRY)), 'FIELDS', '1', 'timed');
     await send(await open(), sampleEvent(2, { key: utf8('far'), expiresAtMs: 5e13 + 1 }));
-    await (await open()).finish();
+    expect(await redis.text('HPEXPIRETIME', 'hash', 'FIELDS', '2', 'timed', 'lasting')).toBe(`${EXPIRY} -1`);
+    await runToEnd((await open()).finish());
     expect([await redis.text('PEXPIRETIME', 'k'), await redis.text('PEXPIRETIME', 'far')]).toEqual([
       EXPIRY,
       '50000000000001',
     ]);
-    expect([await redis.text('DBSIZE'), RedisTarget.stageIn(context.directory)]).toEqual(['2', 'finished']);
+    expect([await redis.text('DBSIZE'), RedisTarget.stageIn(context.directory)]).toEqual(['3', 'finished']);
   });
 
   it('is refused with keys, unless they may be overwritten', async () => {
@@ -266,7 +307,7 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     const { redis, open } = await start();
     const target = await open();
     await send(target, push(1, { bucket: 'db3' }));
-    await target.confirm();
+    await runToEnd(target.confirm());
     await redis.link.ask([['SELECT', '3'], ['LPOP', 'k'], [verb]]);
     await expect(send(target)).rejects.toThrow(why);
     await expect(open({ overwrites: true })).rejects.toThrow(why);
@@ -276,7 +317,7 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     const { redis, open } = await start('enable-debug-command yes');
     const target = await open();
     await send(target, push(1));
-    await target.confirm();
+    await runToEnd(target.confirm());
     await redis.save();
     await send(target, push(2));
     await redis.text('DEBUG', 'RELOAD', 'NOSAVE');
@@ -284,7 +325,7 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     const next = await open();
     await send(next, push(2), push(3));
     expect(await redis.text('LRANGE', 'k', '0', '-1')).toBe('1 2 3');
-    await next.confirm();
+    await runToEnd(next.confirm());
     await redis.text('DEBUG', 'RELOAD', 'NOSAVE');
     await expect(open()).rejects.toThrow('begin again with a new --data');
   });
@@ -302,7 +343,7 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     const { redis, open, warnings } = await start('rename-command RPUSH ""');
     const target = await open();
     await send(target, push(1), sampleEvent(2, { key: utf8('other') }));
-    await target.confirm();
+    await runToEnd(target.confirm());
     expect(await redis.text('GET', 'other')).toBe('v');
     expect(warnings).toEqual([expect.stringMatching(/the key 'k' in the bucket default, a list.*RPUSH/)]);
     expect((await open()).omissions).toEqual(warnings);

@@ -5,7 +5,11 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { Producer } from '../../src/changes/kafka/kafka_library.ts';
 import { KafkaTarget } from '../../src/changes/kafka/kafka_target.ts';
-import { StreamDirectory } from '../../src/changes/stream_directory.ts';
+import { LibraryClient } from '../../src/changes/kafka/library_client.ts';
+import { openDirectory } from '../../src/changes/open_directory.ts';
+import { NodeClock } from '../../src/io/node/clock.ts';
+import { NodeRandom } from '../../src/io/node/random.ts';
+import { runToEnd } from '../../src/io/node/run_to_end.ts';
 import type { Words } from '../../src/protocol/kind_exchange.ts';
 import { eventOfEnvelope, eventsOfLines, rebuiltKeys } from '../changes/rebuilt_keys.ts';
 import { sampleEvent } from '../changes/sample_event.ts';
@@ -66,9 +70,11 @@ describe.runIf(HAS_JAVA && IS_BUILT)('a change stream to Kafka', () => {
   it('takes a new producer before its sequence numbers run out, and keeps the order', async () => {
     setTinySizes(['kafka-producer-messages']);
     const closes = vi.spyOn(Producer.prototype, 'close');
-    const directory = await StreamDirectory.open(null, 'Kafka');
+    const directory = await openDirectory(null, 'Kafka');
     const context = {
       directory,
+      clock: new NodeClock(),
+      random: new NodeRandom(),
       signal: new AbortController().signal,
       onTrouble() {},
       onProgress() {},
@@ -83,14 +89,16 @@ describe.runIf(HAS_JAVA && IS_BUILT)('a change stream to Kafka', () => {
       version: '1',
       hasSchemas: false,
     } as const;
-    const target = await KafkaTarget.open(place, context);
-    onTestFinished(async () => {
+    const client = new LibraryClient(place, context.signal);
+    const target = await runToEnd(KafkaTarget.open({ ...place, client }, context));
+    onTestFinished(() => {
       setTinySizes([]);
       closes.mockRestore();
-      await Promise.all([target.close(), directory.close()]);
+      target.close();
+      directory.close();
     });
     for (const index of [1, 2, 3, 4, 5])
-      await target.write([sampleEvent(index, { after: Buffer.from(`${index}`) })]);
+      await runToEnd(target.write([sampleEvent(index, { after: Buffer.from(`${index}`) })]));
     const values = (await broker.read('wrapped')).map(({ value }) => JSON.parse(`${value}`).after.value);
     expect([values.join(''), new Set(closes.mock.contexts).size]).toEqual(['12345', 2]);
   });

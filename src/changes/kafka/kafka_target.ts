@@ -5,47 +5,28 @@
  * the same sequence numbers, so a broker drops a late copy. When the client gives up, a new producer sends the request again,
  * which may repeat messages but never lets a later one overtake.
  */
-import { isIP } from 'node:net';
 import { formatAddress } from '../../base/address.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
+import type { Steps } from '../../io/steps.ts';
 import { describeKey } from '../describe_key.ts';
 import type { KeyEvent, StreamEvent } from '../stream/event.ts';
 import { pauseMsAfter, retrying, type Target, type TargetContext, Trouble } from '../target.ts';
 import { MessageFormat } from './debezium.ts';
-import { Admin, ConfigResourceTypes, compatibilityPartitioner, Producer } from './kafka_library.ts';
+import { type KafkaClient, KafkaFailure, type KafkaMessage, type KafkaProducer } from './kafka_client.ts';
 import type { KafkaPlace } from './kafka_url.ts';
 
-export interface KafkaOptions extends KafkaPlace {
-  readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512';
+export interface KafkaOptions extends Pick<KafkaPlace, 'brokers' | 'topic'> {
+  readonly client: KafkaClient;
   /** Of this program. */
   readonly version: string;
   readonly hasSchemas: boolean;
 }
 
-interface Message {
-  readonly topic: string;
-  readonly key: Buffer;
-  /** A tombstone has none. */
-  readonly value?: Buffer;
-  /** By default its key decides. */
-  readonly partition?: number;
+interface Message extends KafkaMessage {
   readonly event: StreamEvent;
 }
 
-interface Cause {
-  readonly message: string;
-  /** The name of an error of Kafka's protocol. */
-  readonly apiId?: string;
-  /** The client's own. */
-  readonly code?: string;
-  readonly serverErrorMessage?: string | null;
-}
-
-const ACKS_OF_ALL = -1;
-/** How long a leader waits for its replicas. The client waits longer, so that it hears the outcome. */
-const REPLICATION_MS = 30_000;
-const REQUEST_MS = 40_000;
 /** An operator may change the topic's settings while the stream runs. */
 const SETTINGS_MS = 60_000;
 /** Below Kafka's default for `max.message.bytes`, which limits a whole batch. */
@@ -64,7 +45,7 @@ export class KafkaTarget implements Target {
   readonly #context: TargetContext;
   readonly #format: MessageFormat;
   #partitions = 0;
-  #producer: Producer | null = null;
+  #producer: KafkaProducer | null = null;
   /** How many messages it has sent. */
   #produced = 0;
   /** Infinite if the user may not read the topic's settings. */
@@ -81,136 +62,99 @@ export class KafkaTarget implements Target {
   }
 
   /** Waits for the topic, which the brokers create if they are set to. @throws EnvelopeError `TARGET` */
-  static async open(options: KafkaOptions, context: TargetContext): Promise<KafkaTarget> {
+  static *open(options: KafkaOptions, context: TargetContext): Steps<KafkaTarget> {
     const target = new KafkaTarget(options, context);
-    await retrying(context, () => target.#readSettings());
+    yield* retrying(context, () => target.#readSettings());
     return target;
   }
 
-  async write(events: readonly StreamEvent[]): Promise<void> {
-    if (performance.now() > this.#settingsDueMs) await retrying(this.#context, () => this.#readSettings());
+  *write(events: readonly StreamEvent[]): Steps<void> {
+    if (this.#context.clock.monotonicMs() > this.#settingsDueMs)
+      yield* retrying(this.#context, () => this.#readSettings());
     const messages = events.flatMap((event) =>
       event.key === null ? this.#noticesOf(event) : this.#messagesOf(event),
     );
     for (let sent = 0; sent < messages.length;)
-      sent += await retrying(this.#context, () => this.#sendBatch(messages, sent));
+      sent += yield* retrying(this.#context, () => this.#sendBatch(messages, sent));
   }
 
-  async confirm(): Promise<void> {}
+  *confirm(): Steps<void> {}
 
-  async close(): Promise<void> {
-    const producer = this.#producer;
+  close(): void {
+    this.#producer?.close();
     this.#producer = null;
     this.#produced = 0;
-    await producer?.close().catch(() => {});
   }
 
   #messagesOf(event: KeyEvent): Message[] {
-    const { topic } = this.#options;
     if (this.#isCompacted && (event.continues || (event.op === 'update' && event.after === null)))
       throw this.#error(
         `the topic is compacted, which keeps only a key's last message, but an event of ${describeKey(event)} has only a part of a ${event.type}: set the topic's cleanup.policy to delete`,
       );
     const key = Buffer.from(this.#format.key(event));
-    const value = Buffer.from(this.#format.value(event, Date.now()));
-    const message = { topic, key, value, event };
-    return event.op === 'delete' ? [message, { topic, key, event }] : [message];
+    const value = Buffer.from(this.#format.value(event, this.#wallMs()));
+    const message = { key, value, event };
+    return event.op === 'delete' ? [message, { key, event }] : [message];
   }
 
   /** A consumer may read only some partitions, so each gets the end of the snapshot. */
   #noticesOf(event: Exclude<StreamEvent, KeyEvent>): Message[] {
     if (event.op === 'drop') return [];
     const names = { [event.op]: 'name' in event ? event.name : true, bucket: event.bucket };
-    const [key, value] = [JSON.stringify(names), this.#format.notice(event, Date.now())].map((text) =>
+    const [key, value] = [JSON.stringify(names), this.#format.notice(event, this.#wallMs())].map((text) =>
       Buffer.from(text),
     );
-    const message = { topic: this.#options.topic, key, value, event };
+    const message = { key, value, event };
     if (event.op !== 'snapshot-end') return [message];
     return Array.from({ length: this.#partitions }, (_none, partition) => ({ ...message, partition }));
   }
 
   /** Returns how many messages it has sent. */
-  async #sendBatch(all: readonly Message[], from: number): Promise<number> {
+  *#sendBatch(all: readonly Message[], from: number): Steps<number> {
     let bytes = bytesOf(all[from]);
     if (bytes - FRAMING_BYTES > this.#messageBytesMax) throw this.#tooLarge(all[from]);
     let to = from + 1;
     while (to < all.length && bytes + bytesOf(all[to]) <= this.#batchBytesMax) bytes += bytesOf(all[to++]);
-    this.#producer ??= new Producer({
-      ...this.#clientOptions(),
-      idempotent: true,
-      partitioner: compatibilityPartitioner,
-      retries: Number.MAX_SAFE_INTEGER,
-      retryDelay: (_client, _operation, attempt, _retries, error) => {
-        this.#context.onTrouble(new Trouble(this.#describe(causesOf(error))));
-        return pauseMsAfter(attempt - 1);
-      },
+    this.#producer ??= this.#options.client.newProducer((failure, earlierFailures) => {
+      this.#context.onTrouble(new Trouble(this.#describe(failure.message)));
+      return pauseMsAfter(earlierFailures);
     });
     try {
-      await this.#producer.send({ messages: all.slice(from, to), acks: ACKS_OF_ALL });
+      yield* this.#producer.send(all.slice(from, to));
       this.#produced += to - from;
-      if (this.#produced >= PRODUCER_MESSAGES_MAX.value) await this.close();
+      if (this.#produced >= PRODUCER_MESSAGES_MAX.value) this.close();
       return to - from;
     } catch (error) {
-      await this.close();
-      const causes = causesOf(error);
-      if (!hasError(causes, TOO_LARGE)) throw this.#failure(causes);
+      this.close();
+      if (!(error instanceof KafkaFailure && error.has(TOO_LARGE))) throw this.#failure(error);
       if (to - from === 1) throw this.#tooLarge(all[from]);
       this.#batchBytesMax = bytes >> 1;
       return 0;
     }
   }
 
-  async #readSettings(): Promise<void> {
-    const { topic } = this.#options;
-    const admin = new Admin({ ...this.#clientOptions(), retries: 0 });
-    const close = (): Promise<void> => admin.close().catch(() => {});
-    this.#context.signal.addEventListener('abort', close);
-    let exists = false;
+  *#readSettings(): Steps<void> {
+    const [{ client, topic }, { clock, warn }] = [this.#options, this.#context];
     try {
-      const { topics } = await admin.metadata({
-        topics: [topic],
-        autocreateTopics: this.#settingsDueMs === 0,
-      });
-      this.#partitions = topics.get(topic)?.partitionsCount ?? 1;
-      exists = true;
-      const resource = { resourceType: ConfigResourceTypes.TOPIC, resourceName: topic };
-      const [{ configs }] = await admin.describeConfigs({ resources: [resource] });
-      const setting = (name: string) => configs.find((config) => config.name === name)?.value;
-      this.#isCompacted = setting('cleanup.policy')?.includes('compact') === true;
-      this.#messageBytesMax = Number(setting('max.message.bytes') ?? Number.POSITIVE_INFINITY);
-      this.#batchBytesMax = Math.min(BATCH_BYTES_MAX, this.#messageBytesMax);
-      this.#settingsDueMs = performance.now() + SETTINGS_MS;
-    } catch (error) {
-      const causes = causesOf(error);
-      const isLacking = causes.some(({ code }) => code === 'PLT_KFK_UNSUPPORTED_API');
-      if (!exists || !(isLacking || hasError(causes, /_AUTHORIZATION_FAILED$|^UNSUPPORTED_VERSION$/)))
-        throw this.#failure(causes);
-      this.#settingsDueMs = Infinity;
-      this.#context.warn(
-        `the brokers do not tell this user the settings of the topic ${topic}: make sure that its cleanup.policy is delete, or allow DescribeConfigs`,
+      const { partitions, settings } = yield* client.readTopic(
+        this.#settingsDueMs === 0 ? 'create' : 'leave',
       );
-    } finally {
-      this.#context.signal.removeEventListener('abort', close);
-      await close();
+      this.#partitions = partitions;
+      this.#settingsDueMs = settings === null ? Infinity : clock.monotonicMs() + SETTINGS_MS;
+      if (settings === null)
+        return warn(
+          `the brokers do not tell this user the settings of the topic ${topic}: make sure that its cleanup.policy is delete, or allow DescribeConfigs`,
+        );
+      this.#isCompacted = settings.get('cleanup.policy')?.includes('compact') === true;
+      this.#messageBytesMax = Number(settings.get('max.message.bytes') ?? Number.POSITIVE_INFINITY);
+      this.#batchBytesMax = Math.min(BATCH_BYTES_MAX, this.#messageBytesMax);
+    } catch (error) {
+      throw this.#failure(error);
     }
   }
 
-  #clientOptions() {
-    const { brokers, access, mechanism } = this.#options;
-    const { user, password, tls } = access;
-    const pem = (value?: string | Uint8Array) => (value === undefined ? value : Buffer.from(value));
-    return {
-      clientId: 'envelopedb',
-      bootstrapBrokers: [...brokers],
-      timeout: REPLICATION_MS,
-      requestTimeout: REQUEST_MS,
-      ...(tls && {
-        tls: { ca: pem(tls.ca), cert: pem(tls.cert), key: pem(tls.key) },
-        // Hosted brokers are told apart by the name in the handshake, which must not be an IP address.
-        tlsServerName: brokers.every(({ host }) => isIP(host) === 0),
-      }),
-      ...(user && password && { sasl: { mechanism, username: user, password } }),
-    };
+  #wallMs(): number {
+    return Math.floor(this.#context.clock.wallMs());
   }
 
   #tooLarge(message: Message): EnvelopeError {
@@ -219,33 +163,21 @@ export class KafkaTarget implements Target {
     );
   }
 
-  #failure(causes: readonly Cause[]): Error {
-    const message = this.#describe(causes);
-    return hasError(causes, FINAL) ? new EnvelopeError('TARGET', message) : new Trouble(message);
+  #failure(error: unknown): unknown {
+    if (!(error instanceof KafkaFailure)) return error;
+    return error.has(FINAL) ? this.#error(error.message) : new Trouble(this.#describe(error.message));
   }
 
   #error(why: string): EnvelopeError {
-    return new EnvelopeError('TARGET', this.#describe([{ message: why }]));
+    return new EnvelopeError('TARGET', this.#describe(why));
   }
 
-  #describe(causes: readonly Cause[]): string {
+  #describe(why: string): string {
     const { brokers, topic } = this.#options;
-    const texts = new Set(causes.map((cause) => cause.serverErrorMessage || cause.message));
-    return `the Kafka topic ${topic} at ${brokers.map(formatAddress).join()}: ${[...texts].join('; ')}`;
+    return `the Kafka topic ${topic} at ${brokers.map(formatAddress).join()}: ${why}`;
   }
 }
 
 function bytesOf({ key, value }: Message): number {
   return FRAMING_BYTES + key.length + (value?.length ?? 0);
-}
-
-/** The client wraps its errors in several layers. Only the innermost say what has happened. */
-function causesOf(error: unknown): Cause[] {
-  if (!(error instanceof Error)) return [{ message: String(error) }];
-  const inner = [...(error instanceof AggregateError ? error.errors : []), error.cause].filter(Boolean);
-  return inner.length === 0 ? [error] : inner.flatMap(causesOf);
-}
-
-function hasError(causes: readonly Cause[], names: RegExp): boolean {
-  return causes.some(({ apiId }) => apiId !== undefined && names.test(apiId));
 }

@@ -1,6 +1,7 @@
 /** Puts the commands of events into one MULTI, and tells what Redis has made of it. */
 
 import { byteTextOf } from '../../codec/byte_text.ts';
+import type { Steps } from '../../io/steps.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import { REDIS_FIELD_DEADLINE_MS_MAX, type Words } from '../../protocol/kind_exchange.ts';
 import { describeKey } from '../describe_key.ts';
@@ -79,14 +80,14 @@ export class Multi {
   }
 
   /** @param last Stores the mark. @returns null if Redis has executed nothing, and another attempt is due at once. */
-  async send(link: RedisLink, last: readonly Words[]): Promise<Omission[] | null> {
+  *send(link: RedisLink, last: readonly Words[]): Steps<Omission[] | null> {
     const [commands, subjects, lacking] = [this.#commands, this.#subjects, this.#lacking];
     for (const { event, database, commands: own } of this.#expiries.values()) {
       this.#select(database);
       this.#push(own[own.length - 1], event);
     }
     commands.push(...last, ['EXEC']);
-    const replies = await link.send(commands);
+    const replies = yield* link.send(commands);
     const outcome = replies[replies.length - 1];
     if (outcome.type !== 'array') {
       const known = lacking.size;

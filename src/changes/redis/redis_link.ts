@@ -1,12 +1,12 @@
 /** The connection to a Redis that is kept in step. It never repeats a command, since a new connection has lost its WATCH. */
-import { formatAddress } from '../../base/address.ts';
+import { type Address, formatAddress } from '../../base/address.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import { CommandConnection, type CommandParts } from '../../client/command_connection.ts';
 import { firstError } from '../../client/link.ts';
 import type { ClientReply } from '../../client/reply_reader.ts';
-import { seamsFor } from '../../client/seams.ts';
+import type { ClientSeams } from '../../client/seams.ts';
 import { infoFieldsOf } from '../../display/replies.ts';
-import type { RedisPlace } from '../../tools/exchange/from_redis/redis_url.ts';
+import type { Steps } from '../../io/steps.ts';
 import { bulkOf } from '../../tools/exchange/record.ts';
 import { Trouble } from '../target.ts';
 
@@ -16,26 +16,31 @@ const OLDEST_VERSION = 7;
 /** Redis is starting, busy, full or not the primary just now. */
 const PASSING = /^(LOADING|BUSY|OOM|MISCONF|READONLY|MASTERDOWN|NOREPLICAS|ERR max number of clients)\b/;
 
+export interface LinkOptions {
+  readonly address: Address;
+  readonly seams: ClientSeams;
+}
+
 export class RedisLink {
-  readonly #place: RedisPlace;
+  readonly #options: LinkOptions;
   #connection: CommandConnection | null = null;
 
-  constructor(place: RedisPlace) {
-    this.#place = place;
+  constructor(options: LinkOptions) {
+    this.#options = options;
   }
 
   /** Connects, unless it is connected. @throws Trouble; EnvelopeError `TARGET` if that server cannot be kept in step. */
-  async connect(): Promise<void> {
+  *connect(): Steps<void> {
     if (this.#connection !== null) return;
     try {
-      await new Promise<void>((resolve, reject) => {
-        const { access, address } = this.#place;
-        this.#connection = new CommandConnection(seamsFor(access), address, DIAL_MS, (error) => {
-          if (error === null) resolve();
-          else reject(error.code === 'REPLY' ? this.refusal(error.message) : this.#trouble(error.message));
+      yield (done) => {
+        const { seams, address } = this.#options;
+        this.#connection = new CommandConnection(seams, address, DIAL_MS, (error) => {
+          if (error === null) done(null);
+          else done(error.code === 'REPLY' ? this.refusal(error.message) : this.#trouble(error.message));
         });
-      });
-      await this.#survey();
+      };
+      yield* this.#survey();
     } catch (error) {
       this.close();
       throw error;
@@ -43,28 +48,28 @@ export class RedisLink {
   }
 
   /** @throws Trouble if the connection ends first. */
-  send(commands: readonly CommandParts[]): Promise<ClientReply[]> {
-    const connection = this.#connection;
-    if (connection === null) return Promise.reject(this.#trouble('the connection is closed'));
-    if (commands.length === 0) return Promise.resolve([]);
-    return new Promise((resolve, reject) => {
-      const replies: ClientReply[] = [];
-      const timer = setTimeout(() => connection.close(`${REPLY_MS / 1000} s have passed`), REPLY_MS);
+  *send(commands: readonly CommandParts[]): Steps<ClientReply[]> {
+    const [connection, { clock }] = [this.#connection, this.#options.seams];
+    if (connection === null) throw this.#trouble('the connection is closed');
+    const replies: ClientReply[] = [];
+    if (commands.length === 0) return replies;
+    yield (done) => {
+      const timer = clock.after(REPLY_MS, () => connection.close(`${REPLY_MS / 1000} s have passed`));
+      let isOver = false;
       connection.askAll(commands, (outcome) => {
-        if (outcome.ok && replies.push(outcome.value) < commands.length) return;
-        clearTimeout(timer);
-        if (outcome.ok) resolve(replies);
-        else if (this.#connection === connection) {
-          this.#connection = null;
-          reject(this.#trouble(outcome.error.message));
-        }
+        if (isOver || (outcome.ok && replies.push(outcome.value) < commands.length)) return;
+        isOver = true;
+        timer.cancel();
+        if (!outcome.ok && this.#connection === connection) this.#connection = null;
+        clock.later(() => done(outcome.ok ? null : this.#trouble(outcome.error.message)));
       });
-    });
+    };
+    return replies;
   }
 
   /** Like `send`, but throws the first error reply. */
-  async ask(commands: readonly CommandParts[]): Promise<ClientReply[]> {
-    const replies = await this.send(commands);
+  *ask(commands: readonly CommandParts[]): Steps<ClientReply[]> {
+    const replies = yield* this.send(commands);
     const error = firstError(replies);
     if (error !== undefined) throw this.refusal(error);
     return replies;
@@ -87,15 +92,15 @@ export class RedisLink {
   }
 
   #trouble(why: string): Trouble {
-    return new Trouble(`Redis at ${formatAddress(this.#place.address)}: ${why}`);
+    return new Trouble(`Redis at ${formatAddress(this.#options.address)}: ${why}`);
   }
 
-  async #survey(): Promise<void> {
+  *#survey(): Steps<void> {
     // The source itself would get each of its own changes back, without end.
-    if ((await this.send([['ERRORS', 'CODES']]))[0].type !== 'error')
+    if ((yield* this.send([['ERRORS', 'CODES']]))[0].type !== 'error')
       throw this.error('it is an EnvelopeDB node, not Redis: run that as a standby');
     // A user who may not send MULTI would have the commands after it executed one by one.
-    const [reply] = await this.ask([['INFO'], ['MULTI'], ['EXEC']]);
+    const [reply] = yield* this.ask([['INFO'], ['MULTI'], ['EXEC']]);
     const info = infoFieldsOf(String(bulkOf(reply)));
     if (Number.parseInt(info.get('redis_version') ?? '', 10) < OLDEST_VERSION)
       throw this.error(`it has version ${info.get('redis_version')}, and ${OLDEST_VERSION} is needed`);

@@ -5,6 +5,7 @@
  */
 
 import { utf8 } from '../../codec/bytes.ts';
+import type { Steps } from '../../io/steps.ts';
 import type { Words } from '../../protocol/kind_exchange.ts';
 import { bulkOf } from '../../tools/exchange/record.ts';
 import { Handled, type LastIds } from '../handled.ts';
@@ -60,16 +61,16 @@ export class MarkKeeper {
    * Watches and checks the marks, and returns all databases that have or need one. Inside MULTI, a refused SELECT would send the
    * later commands to the wrong database, so it must fail here.
    */
-  async watch(needed: ReadonlySet<number>): Promise<number[]> {
+  *watch(needed: ReadonlySet<number>): Steps<number[]> {
     const databases = [...new Set([this.#options.database ?? 0, ...this.mark.databases, ...needed])];
     const reads = databases.flatMap((database) => [select(database), ['WATCH', MARK], ['GET', MARK]]);
-    const replies = await this.#link.ask([['UNWATCH'], ...reads]);
+    const replies = yield* this.#link.ask([['UNWATCH'], ...reads]);
     const texts = databases.map((_database, at) => bulkOf(replies[3 * at + 3])?.toString());
     const mark = parseMark(texts[0]);
     const { stream } = this.mark;
     if (mark?.stream === stream) {
       this.#adopt(mark);
-      if (mark.databases.some((database) => !databases.includes(database))) return await this.watch(needed);
+      if (mark.databases.some((database) => !databases.includes(database))) return yield* this.watch(needed);
     } else if (this.mark.databases.length > 0)
       throw this.#link.error(
         `${mark ? 'another stream has taken it over' : 'it has lost its data'}. ${ANEW}`,
@@ -83,7 +84,7 @@ export class MarkKeeper {
     // A new stream to all databases checks them all. Later, another stream may have begun in one that this one did not need.
     const isWhole = used.length === 0 && this.#options.database === null;
     if (databases.length > used.length)
-      await this.#assertEmpty(
+      yield* this.#assertEmpty(
         (database) => isWhole || (databases.includes(database) && !used.includes(database)),
       );
     return databases;
@@ -111,9 +112,9 @@ export class MarkKeeper {
     this.mark = mark;
   }
 
-  async #assertEmpty(isNew: (database: number) => boolean): Promise<void> {
+  *#assertEmpty(isNew: (database: number) => boolean): Steps<void> {
     if (this.#options.overwrites) return;
-    const [reply] = await this.#link.ask([['INFO', 'keyspace']]);
+    const [reply] = yield* this.#link.ask([['INFO', 'keyspace']]);
     const filled = [...String(bulkOf(reply)).matchAll(/^db(\d+):keys=/gm)].find(([, at]) =>
       isNew(Number(at)),
     );

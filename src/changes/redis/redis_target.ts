@@ -11,15 +11,14 @@
  * **deferred**: their keys are owed, and so are those of each later transaction that writes an owed key.
  */
 
-import { randomUUID } from 'node:crypto';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { size } from '../../base/sizes.ts';
 import { bytesOfText } from '../../codec/byte_text.ts';
 import { equalBytes } from '../../codec/bytes.ts';
+import type { Random } from '../../io/random.ts';
+import type { Steps } from '../../io/steps.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import { DATABASES_MAX, databaseOfBucket } from '../../protocol/databases.ts';
 import { integerOf } from '../../protocol/kind_exchange.ts';
-import type { RedisPlace } from '../../tools/exchange/from_redis/redis_url.ts';
 import { bulkOf } from '../../tools/exchange/record.ts';
 import { describeKey } from '../describe_key.ts';
 import { Handled } from '../handled.ts';
@@ -31,11 +30,11 @@ import type { StreamDirectory } from '../stream_directory.ts';
 import { retrying, type Target, type TargetContext } from '../target.ts';
 import { defer } from './deferred.ts';
 import { isPartial, Multi, nameOf, type Omission, type Write, writeOf } from './multi.ts';
-import { RedisLink } from './redis_link.ts';
+import { type LinkOptions, RedisLink } from './redis_link.ts';
 import { MARK, type Mark, MarkKeeper, type MarkOptions, partOf, progressOf, select } from './redis_mark.ts';
 import { releaseExpiries } from './release_expiries.ts';
 
-export type RedisOptions = RedisPlace & MarkOptions;
+export type RedisOptions = LinkOptions & MarkOptions;
 
 /** Once `finished`, Redis gets no event. Only 2.0.0 has stored `ending`, when it began to finish. */
 type Stage = 'following' | 'ending' | 'finished';
@@ -97,7 +96,7 @@ export class RedisTarget implements Target {
     this.#link = new RedisLink(options);
     context.signal.addEventListener('abort', () => this.#link.close());
     const fresh: Saved = {
-      stream: randomUUID(),
+      stream: newStreamId(context.random),
       last: {},
       databases: [],
       omissions: {},
@@ -110,21 +109,25 @@ export class RedisTarget implements Target {
     this.#marks = new MarkKeeper(this.#link, options, { stream, last, databases });
     this.#omissions = new Map(Object.entries(omissions));
     this.#owed = new Set(owed);
-    this.#defers = this.#saved.defers === true;
+    // Otherwise a transaction would show in its other keys before the owed ones are written.
+    this.#defers = this.#saved.defers === true || this.#owed.size > 0;
   }
 
   /** @throws EnvelopeError `TARGET` */
-  static async open(options: RedisOptions, context: TargetContext): Promise<RedisTarget> {
+  static *open(options: RedisOptions, context: TargetContext): Steps<RedisTarget> {
     const target = new RedisTarget(options, context);
     try {
       if (target.#saved.stage !== 'finished') {
-        await context.directory.save(target.#saved);
-        await target.#flush();
+        yield* context.directory.save(target.#saved);
+        yield* target.#flush();
       }
-      if (target.#saved.owed === null) await target.#releaseExpiries();
+      if (target.#saved.owed === null) {
+        yield* retrying(context, () => target.#releaseExpiries());
+        yield* target.#save({ owed: [] });
+      }
       return target;
     } catch (error) {
-      await target.close();
+      target.close();
       throw error;
     }
   }
@@ -139,7 +142,7 @@ export class RedisTarget implements Target {
     return [...this.#omissions.values()];
   }
 
-  async write(events: readonly StreamEvent[]): Promise<void> {
+  *write(events: readonly StreamEvent[]): Steps<void> {
     for (const event of events) {
       if (event.key === null) continue;
       // The event has the key as it was before the part that Redis has got early.
@@ -149,71 +152,72 @@ export class RedisTarget implements Target {
       const bytes = this.#pendingBytes - (isBetween ? 0 : this.#transactionAt);
       if (bytes >= (isBetween && !this.#hasPendingHalf ? MULTI_BYTES : MULTI_BYTES_MAX.value)) {
         this.#defers ||= isBetween && this.#hasPendingHalf;
-        await this.#flush();
+        if (!isBetween) this.#warnOfParts('a transaction');
+        yield* this.#flush();
       }
       this.#add(event, 'stream');
       this.#hasPendingHalf ||= isAcrossShards(event);
     }
   }
 
-  async onMoment(view: MomentView): Promise<void> {
+  *onMoment(view: MomentView): Steps<void> {
     // The successor may lack a transaction that Redis has got early.
     if (view.history !== this.#early.history) for (const name of this.#early.keys) this.#owed.add(name);
-    if (this.#isAheadOf(view)) return await this.#flush();
-    const isWhole = await this.#addEarlyParts(view);
+    if (this.#isAheadOf(view)) return yield* this.#flush();
+    const isWhole = yield* this.#addEarlyParts(view);
+    if (!isWhole) this.#warnOfParts('a transaction');
     const version = view.librariesVersion;
-    await this.#flush({
+    yield* this.#flush({
       progress: String(view.progress),
       lacking: view.lackingParts.map(({ shard, transaction }) => partOf(shard, transaction)),
       libraries: version === this.#librariesVersion ? null : view.libraries(),
     });
     this.#librariesVersion = version;
     if (!isWhole) return;
-    if (this.#owed.size > 0) await this.#writeOwed(view);
+    if (this.#owed.size > 0) yield* this.#writeOwed(view);
     if (this.#showsParts) this.#context.warn('Redis shows only whole transactions again');
     this.#defers = this.#showsParts = false;
   }
 
-  async confirm(): Promise<void> {
+  *confirm(): Steps<void> {
     this.#defers ||= this.#hasPendingHalf;
-    if (this.#pending.length > 0) await this.#flush();
+    if (this.#pending.length > 0) yield* this.#flush();
     const { last, databases } = this.#marks.mark;
     const omissions = Object.fromEntries(this.#omissions);
     const owed = [...this.#owed.union(this.#early.keys)];
-    await this.#save({ last, databases, omissions, owed, defers: this.#defers });
+    yield* this.#save({ last, databases, omissions, owed, defers: this.#defers });
     this.#marks.confirmed = last;
   }
 
   /** Leaves Redis to its clients, without the marks. It may be repeated. */
-  async finish(): Promise<void> {
-    await this.confirm();
-    await this.#save({ stage: 'finished' });
-    await retrying(this.#context, async () => {
-      await this.#link.connect();
-      await this.#link.ask(this.#saved.databases.flatMap((database) => [select(database), ['DEL', MARK]]));
-    });
+  *finish(): Steps<void> {
+    yield* this.confirm();
+    yield* this.#save({ stage: 'finished' });
+    yield* retrying(this.#context, () => this.#removeMarks());
   }
 
-  async close(): Promise<void> {
+  close(): void {
     this.#link.close();
   }
 
-  async #save(change: Partial<Saved>): Promise<void> {
+  *#save(change: Partial<Saved>): Steps<void> {
     const saved = { ...this.#saved, ...change };
-    if (JSON.stringify(saved) !== JSON.stringify(this.#saved)) await this.#context.directory.save(saved);
+    if (JSON.stringify(saved) !== JSON.stringify(this.#saved)) yield* this.#context.directory.save(saved);
     this.#saved = saved;
   }
 
-  async #releaseExpiries(): Promise<void> {
-    await retrying(this.#context, async () => {
-      await this.#link.connect();
-      // Clients may use a database without a mark, and none of its expiries is shifted.
-      const all = this.#marks.mark.databases;
-      const marks = await this.#link.ask(all.flatMap((database) => [select(database), ['GET', MARK]]));
-      const databases = all.filter((_database, at) => bulkOf(marks[2 * at + 1]) !== null);
-      await releaseExpiries(this.#link, databases, this.#context.onProgress);
-    });
-    await this.#save({ owed: [] });
+  *#removeMarks(): Steps<void> {
+    yield* this.#link.connect();
+    yield* this.#link.ask(this.#saved.databases.flatMap((database) => [select(database), ['DEL', MARK]]));
+  }
+
+  *#releaseExpiries(): Steps<void> {
+    yield* this.#link.connect();
+    // Clients may use a database without a mark, and none of its expiries is shifted.
+    const all = this.#marks.mark.databases;
+    const marks = yield* this.#link.ask(all.flatMap((database) => [select(database), ['GET', MARK]]));
+    const databases = all.filter((_database, at) => bulkOf(marks[2 * at + 1]) !== null);
+    yield* releaseExpiries(this.#link, databases, this.#context.onProgress);
   }
 
   /** After a restart, the stream repeats moments that Redis has. */
@@ -224,7 +228,7 @@ export class RedisTarget implements Target {
   }
 
   /** Returns false if they are too large. They then come when their shards execute them. */
-  async #addEarlyParts(view: MomentView): Promise<boolean> {
+  *#addEarlyParts(view: MomentView): Steps<boolean> {
     const [count, bytes] = [this.#pending.length, this.#pendingBytes];
     const keys = new Set<string>();
     for (const events of view.earlyEvents()) {
@@ -236,31 +240,31 @@ export class RedisTarget implements Target {
         [this.#pending.length, this.#pendingBytes] = [count, bytes];
         return false;
       }
-      if (events.length > 0) await nextTurn();
+      if (events.length > 0) yield null;
     }
     this.#early = { history: view.history, keys };
     return true;
   }
 
-  async #writeOwed(view: MomentView): Promise<void> {
+  *#writeOwed(view: MomentView): Steps<void> {
     const keys = [...this.#owed].map(keyOfName);
-    const send = async (events: readonly KeyEvent[]): Promise<void> => {
+    yield* this.#save({ owed: [...this.#owed.union(this.#early.keys)] });
+    for (const events of view.wholeKeys(keys)) {
       for (const event of events) this.#add(event, 'whole');
       const bytesMax = this.#defers ? MULTI_BYTES_MAX.value : MULTI_BYTES;
       const isFull = this.#pendingBytes >= bytesMax;
-      if (isFull && this.#defers) this.#warnOfParts();
-      await (isFull ? this.#flush() : nextTurn());
-    };
-    await this.#save({ owed: [...this.#owed.union(this.#early.keys)] });
-    for (const events of view.wholeKeys(keys)) await send(events);
-    await this.#flush();
+      if (isFull && this.#defers) this.#warnOfParts('the backlog');
+      if (isFull) yield* this.#flush();
+      else yield null;
+    }
+    yield* this.#flush();
     this.#owed.clear();
   }
 
-  #warnOfParts(): void {
+  #warnOfParts(what: 'a transaction' | 'the backlog'): void {
     if (!this.#showsParts)
       this.#context.warn(
-        'the backlog is too large for one MULTI: Redis may show parts of transactions until it has caught up',
+        `${what} is too large for one MULTI: Redis may show parts of transactions until it has caught up`,
       );
     this.#showsParts = true;
   }
@@ -282,33 +286,31 @@ export class RedisTarget implements Target {
   }
 
   /** Without writes, this only checks the mark. */
-  async #flush(ending: Ending | null = null): Promise<void> {
+  *#flush(ending: Ending | null = null): Steps<void> {
     const defers = this.#defers && this.#owed.size < DEFERRED_KEYS_MAX;
-    if (this.#defers && !defers) this.#warnOfParts();
+    if (this.#defers && !defers) this.#warnOfParts('the backlog');
     const { writes, keys } = defers
       ? defer(this.#pending, this.#owed)
       : { writes: this.#pending, keys: NO_KEYS };
     this.#pending = [];
     this.#pendingBytes = this.#transactionAt = 0;
     this.#hasPendingHalf = false;
-    if (keys.size > 0) await this.#save({ owed: [...keys.union(new Set(this.#saved.owed))], defers });
-    await retrying(this.#context, async () => {
-      await this.#link.connect();
-      const lacking = new Map<string, string>();
-      for (const startMs = performance.now(); ; this.#context.signal.throwIfAborted())
-        if (await this.#attempt(writes, ending, new Multi(lacking), performance.now() - startMs)) return;
-    });
+    if (keys.size > 0) yield* this.#save({ owed: [...keys.union(new Set(this.#saved.owed))], defers });
+    yield* retrying(this.#context, () => this.#send(writes, ending));
     for (const name of keys) this.#owed.add(name);
   }
 
+  *#send(writes: readonly Write[], ending: Ending | null): Steps<void> {
+    const { clock, signal } = this.#context;
+    yield* this.#link.connect();
+    const lacking = new Map<string, string>();
+    for (const startMs = clock.monotonicMs(); ; signal.throwIfAborted())
+      if (yield* this.#attempt(writes, ending, new Multi(lacking), clock.monotonicMs() - startMs)) return;
+  }
+
   /** Returns false if Redis has executed nothing, and another attempt is due at once. @param spentMs On the earlier ones. */
-  async #attempt(
-    all: readonly Write[],
-    ending: Ending | null,
-    multi: Multi,
-    spentMs: number,
-  ): Promise<boolean> {
-    const databases = await this.#marks.watch(new Set(all.map(({ database }) => database)));
+  *#attempt(all: readonly Write[], ending: Ending | null, multi: Multi, spentMs: number): Steps<boolean> {
+    const databases = yield* this.#marks.watch(new Set(all.map(({ database }) => database)));
     const before = this.#marks.mark;
     const [handled, applied] = [new Handled(before.last), new Set(before.early)];
     const early = new Set(ending === null ? applied : ending.lacking.filter((part) => applied.has(part)));
@@ -326,7 +328,7 @@ export class RedisTarget implements Target {
     const libraries = this.#addLibraries(multi, before.libraries ?? [], ending?.libraries ?? null);
     if (!hasNews && writes.length === 0 && libraries === null) return true;
 
-    await this.#findOwed(writes, spentMs);
+    yield* this.#findOwed(writes, spentMs);
     for (const write of writes)
       if (
         !write.isDeferred &&
@@ -341,7 +343,7 @@ export class RedisTarget implements Target {
       ...(ending && { progress: ending.progress }),
       ...(libraries && { libraries }),
     };
-    const omissions = await multi.send(this.#link, this.#marks.commandsOf(mark));
+    const omissions = yield* multi.send(this.#link, this.#marks.commandsOf(mark));
     if (omissions === null) return false;
     this.#marks.mark = mark;
     for (const omission of omissions) this.#omit(omission);
@@ -362,7 +364,7 @@ export class RedisTarget implements Target {
    * Looks for the collections that these writes change, and that Redis has let expire. One that expires before the EXEC makes that
    * fail. So does one after another, unless a key that would not last for `marginMs` counts as expired.
    */
-  async #findOwed(writes: readonly Write[], marginMs: number): Promise<void> {
+  *#findOwed(writes: readonly Write[], marginMs: number): Steps<void> {
     const doubtful = new Map<string, Write | null>();
     if (!writes.some(({ event }) => isPartial(event) && event.expiresBeforeMs !== null)) return;
     for (const write of writes) {
@@ -373,7 +375,7 @@ export class RedisTarget implements Target {
     const asked = [...doubtful].flatMap(([name, write]) =>
       write === null || this.#owed.has(name) ? [] : write,
     );
-    const replies = await this.#link.ask(
+    const replies = yield* this.#link.ask(
       asked.flatMap(({ database, event: { key } }) => [select(database), ['WATCH', key], ['PTTL', key]]),
     );
     const gone = asked.filter((_write, at) => {
@@ -383,7 +385,7 @@ export class RedisTarget implements Target {
     if (gone.length === 0) return;
     for (const { event } of gone) this.#owed.add(nameOf(event));
     // The mark is about to pass their events.
-    await this.#save({ owed: [...this.#owed.union(new Set(this.#saved.owed))] });
+    yield* this.#save({ owed: [...this.#owed.union(new Set(this.#saved.owed))] });
   }
 
   #omit({ sort, line }: Omission): void {
@@ -391,6 +393,10 @@ export class RedisTarget implements Target {
     if (isFirst) this.#omissions.set(sort, line);
     if (++this.refusals <= OMISSIONS_SHOWN || isFirst) this.#context.warn(line);
   }
+}
+
+function newStreamId(random: Random): string {
+  return Array.from({ length: 4 }, () => random.below(2 ** 32).toString(16)).join('-');
 }
 
 /** No bucket of a client has a blank in its name. */

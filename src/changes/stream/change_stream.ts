@@ -18,6 +18,7 @@ import { Replay } from '../../backup/restore/replay.ts';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
+import { size } from '../../base/sizes.ts';
 import { readCheckedFile, replaceCheckedFile } from '../../directory/checked_file.ts';
 import { parentOf, removeInSteps } from '../../directory/paths.ts';
 import type { Steps } from '../../io/steps.ts';
@@ -32,7 +33,7 @@ import { SNAPSHOT_START, Snapshot, type SnapshotCursor } from './snapshot.ts';
 
 const VERSION = 1;
 /** While events flow, a checkpoint begins this often. A crash repeats the events since the last one that has ended. */
-const CHECKPOINT_MS = 5000;
+const CHECKPOINT_MS = size('change-checkpoint-ms', 5000, 100);
 
 export interface Sink {
   /** If it has one, that gets the events. `write` then gets none, and is to pass on what the encoder has. */
@@ -176,7 +177,7 @@ export class ChangeStream {
       );
     }
     const { events, atMs } = this.#checkpointed;
-    const isOld = this.events > events && this.#options.clock.monotonicMs() >= atMs + CHECKPOINT_MS;
+    const isOld = this.events > events && this.#options.clock.monotonicMs() >= atMs + CHECKPOINT_MS.value;
     if (isOld || this.follower.isCheckpointDue) yield* this.#savePosition(this.follower.beginCheckpoint());
     return step;
   }

@@ -68,9 +68,7 @@ export async function* releases(
   keys: readonly Buffer[],
   scope: 'keys' | 'fields',
 ): AsyncGenerator<Buffer[]> {
-  const expiries = (await link.ask(keys.map((key) => ['PEXPIRETIME', key]))).map(integerOf);
-  for (const [at, key] of keys.entries())
-    if (isHeld(expiries[at])) yield ['PEXPIREAT', key, released(expiries[at])].map(toBuffer);
+  yield* releasesOfKeys(keys, await link.ask(keys.map((key) => ['PEXPIRETIME', key])));
   if (scope === 'fields') yield* fieldReleases(link, keys);
 }
 
@@ -95,10 +93,23 @@ export async function* namedFieldReleases(
   names: readonly Buffer[],
 ): AsyncGenerator<Buffer[]> {
   const [reply] = await link.send([['HPEXPIRETIME', key, 'FIELDS', String(names.length), ...names]]);
+  yield* releasesOfFields(key, names, reply);
+}
+
+/** @param expiries The replies to PEXPIRETIME. */
+export function releasesOfKeys(keys: readonly Buffer[], expiries: readonly ReadReply[]): Buffer[][] {
+  return expiries
+    .map(integerOf)
+    .flatMap((ms, at) => (isHeld(ms) ? [['PEXPIREAT', keys[at], released(ms)].map(toBuffer)] : []));
+}
+
+/** @param reply That to HPEXPIRETIME. */
+export function releasesOfFields(key: Buffer, names: readonly Buffer[], reply: ReadReply): Buffer[][] {
   // The key may have another type by now.
-  const expiries = reply.type === 'array' ? itemsOf(reply) : [];
-  for (const [at, ms] of expiries.map(integerOf).entries())
-    if (isHeld(ms)) yield ['HPEXPIREAT', key, released(ms), 'FIELDS', '1', names[at]].map(toBuffer);
+  const expiries = reply.type === 'array' ? itemsOf(reply).map(integerOf) : [];
+  return expiries.flatMap((ms, at) =>
+    isHeld(ms) ? [['HPEXPIREAT', key, released(ms), 'FIELDS', '1', names[at]].map(toBuffer)] : [],
+  );
 }
 
 function released(heldMs: number): string {
