@@ -1,6 +1,6 @@
 /**
  * A user fills a bucket, has an accident in it, and goes on writing there while an operator runs `undo`, again and again, from a
- * machine with faults of its own. Each write reads its key in the same transaction, so the model knows the order of the two.
+ * machine with faults of its own. Each write deletes its key or reads it in the same transaction, so the model knows the outcome.
  * Every read must show the user's value or the whole restored one, and once an undo has ended, exactly one of them.
  */
 
@@ -38,6 +38,8 @@ const STEP_MS = 100;
 const PATIENCE_MS = 150_000;
 const TIMEOUT_MS = 8000;
 const BACKUP_LAG_MS = 500;
+/** A flush within 2 s of the accident's counts as its repeat. */
+const REPEAT_MS = 3000;
 
 type Window = Pick<UndoOptions, 'atMs' | 'untilMs' | 'losses'>;
 
@@ -65,6 +67,8 @@ export class Accident implements Actor {
   #hasUndoEnded = false;
   #state: 'storm' | 'calm' | 'ended' = 'storm';
   #written = 0;
+  /** When the accident has dropped the bucket. */
+  #flushedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(world: WorldState) {
     const random = world.random.fork('accident');
@@ -177,9 +181,11 @@ export class Accident implements Actor {
         if (changed.has(key) && (value.length > 0 || losses === 'all')) model.onLost(key, value);
     this.#window = { atMs, untilMs: yield* this.#nextMoment(), losses };
     const thinkMsMax = random.pick([30, 300, 1000]);
+    const blindPermille = random.pick([0, 100, 400]);
     while (this.#state === 'storm' || !(this.#hasUndoEnded || this.#hasGap)) {
       yield* this.#waits.pause(random.below(this.#state === 'storm' ? thinkMsMax : 2000));
-      yield* random.chance(500) ? this.#write(this.#drawKeys(), true) : this.#read(ACCIDENT_KEYS);
+      if (random.chance(blindPermille)) yield* this.#deleteBlindly();
+      else yield* random.chance(500) ? this.#write(this.#drawKeys(), true) : this.#read(ACCIDENT_KEYS);
     }
     yield* this.#read(ACCIDENT_KEYS);
     if (this.#hasUndoEnded) sometimes('the keys after an undo are compared with the model');
@@ -189,11 +195,26 @@ export class Accident implements Actor {
     const isDrop = this.#random.chance(400);
     const keys = ACCIDENT_KEYS.filter(() => isDrop || this.#random.chance(600));
     yield* this.#send(isDrop ? ['DROP', 'BUCKET', BUCKET] : ['DEL', 'never', ...keys]);
+    if (isDrop) this.#flushedAtMs = this.#clock.monotonicMs();
     for (const key of keys) {
       const value = this.#model.valueOf(key);
       this.#model.onWritten(key, []);
       if (value.length > 0) this.#model.onLost(key, value);
     }
+  }
+
+  /** Deletes again after the accident, mostly keys that are gone already. No undo may bring those back. */
+  *#deleteBlindly(): Steps<void> {
+    const random = this.#random;
+    const isFlush = random.chance(300) && this.#clock.monotonicMs() > this.#flushedAtMs + REPEAT_MS;
+    const keys = isFlush ? ACCIDENT_KEYS : this.#drawKeys();
+    const flushes = [['DROP', 'BUCKET', BUCKET], ['FLUSHDB']];
+    const deletions = [
+      ['DEL', ...keys],
+      ['UNLINK', ...keys],
+    ];
+    yield* this.#send(random.pick(isFlush ? flushes : deletions));
+    for (const key of keys) this.#model.onWritten(key, []);
   }
 
   /** The time of a stored moment that has all that the user has written, and that can be restored. */
