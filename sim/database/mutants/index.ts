@@ -19,6 +19,7 @@ import { ROUND_MUTANTS } from './planted/rounds.ts';
 import { SEARCH_MUTANTS } from './planted/search.ts';
 import { SERVER_MUTANTS } from './planted/server.ts';
 import { SHARD_MUTANTS } from './planted/shards.ts';
+import { TARGET_MUTANTS } from './planted/targets.ts';
 import { TOOLS_MUTANTS } from './planted/tools.ts';
 import { VECTOR_MUTANTS } from './planted/vector.ts';
 
@@ -44,4 +45,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...TOOLS_MUTANTS,
   ...HISTORY_MUTANTS,
   ...FOLLOWER_MUTANTS,
+  ...TARGET_MUTANTS,
 ];

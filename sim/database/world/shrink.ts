@@ -113,6 +113,7 @@ async function simplifyOptions(search: Search): Promise<void> {
     { hasFollowers: false },
     { hasHistory: false },
     { hasRepairs: false },
+    { hasExports: false },
     { hasDriverCollections: false },
     { drivers: 0 },
     { userPermille: 0 },

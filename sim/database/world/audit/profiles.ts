@@ -18,6 +18,8 @@ import { Standby } from './follower/standby.ts';
 import { ContinuousBackup } from './history/continuous_backup.ts';
 import { startRepairs } from './repairs.ts';
 import { startRepeatedScripts } from './repeated_scripts.ts';
+import { Exporter } from './targets/exporter.ts';
+import { TargetStream } from './targets/target_stream.ts';
 import { startUpgrade } from './upgrade.ts';
 import { VectorIndexes } from './vector_indexes.ts';
 import { AuditedWorkload } from './workload.ts';
@@ -141,6 +143,8 @@ const TINY_COLLECTIONS = [
 const WITH_VECTORS = [VECTORS.name, DOCUMENTS.name, SEARCH.name];
 const BACKUPS_PERMILLE = 150;
 const HISTORY_PERMILLE = 150;
+const EXPORTS_PERMILLE = 100;
+const TARGET_PERMILLE = 100;
 const REPAIRS_PERMILLE = 300;
 const REPEATED_SCRIPTS_PERMILLE = 400;
 const UPGRADE_PERMILLE = 100;
@@ -187,6 +191,10 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
     hasBackups: random.chance(BACKUPS_PERMILLE),
     hasHistory: random.fork('history').chance(HISTORY_PERMILLE),
     hasRepairs: random.fork('repairs').chance(REPAIRS_PERMILLE),
+    hasExports: random.fork('exports').chance(EXPORTS_PERMILLE),
+    ...(random.fork('target').chance(TARGET_PERMILLE) && {
+      streamTarget: random.fork('sort of target').pick(['redis', 'redis', 'kafka', 'file'] as const),
+    }),
     ...(weights.subjects ? { subjects: weights.subjects } : random.chance(UPGRADE_PERMILLE) && { upgrade }),
   };
   const hasCollections = random.fork('driver collections').chance(weights.driverCollectionsPermille);
@@ -314,6 +322,10 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
     ...(history ? [history] : []),
     ...copies,
     ...(changes ? [changes] : []),
+    ...(options.streamTarget && !options.secondRegion
+      ? [new TargetStream(audit, history, options.streamTarget)]
+      : []),
+    ...(options.hasExports && !options.secondRegion ? [new Exporter(audit)] : []),
     ...(options.hasRepairs ? [startRepairs(audit)] : []),
     ...indexes,
     workload,
