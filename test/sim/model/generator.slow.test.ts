@@ -24,7 +24,7 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
   'only the export tool reads its answer': /^EXPORT($|S )/,
   'a talk sends it: it exports or imports a value':
     /^((BF|CF|CMS|TOPK)\.[GS]ET(HEAD|BYTES|ITEMS?)|TDIGEST\.[GS]ETSTATE|TS\.([GS]ETLINKS|LOAD))$/,
-  'it does not touch the records of an index': /^FT\.(DEL|EXPLAIN|EXPLAINCLI)$/,
+  'it does not touch the records of an index': /^FT\.(DEL|EXPLAINCLI)$/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
   'a scene or a trial sends it':
     /^(ACL|BACKUP|STANDBY|SUCCESSION|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG|WAIT|TIME|COMMAND )/,

@@ -6,20 +6,28 @@
  */
 import { type Command, type Draws, type Family, type Run, read, type Trait, write } from '../command.ts';
 import { CATALOGUE, Database, type Draft, type Stored } from '../database.ts';
-import { ErrorReply, type Expected, groupsOf, Matcher, matches, Refusal } from '../reply.ts';
+import { ErrorReply, type Expected, groupsOf, Matcher, matches, Refusal, type Reply } from '../reply.ts';
 import type { Arguments, Words } from '../syntax.ts';
 import { FIELD_EXPIRY } from './field_expiry.ts';
 import { JSON_VALUES } from './json.ts';
 import { JSON_PATHS } from './json_paths.ts';
 import { KEYS, TRANSFERS } from './keys.ts';
 import { DOCUMENT_SLOTS, nearest, oneOf, onIndexDrawn, QUERY_SLOTS } from './search_draws.ts';
+import { explainReply } from './search_explain.ts';
 import { searchReply } from './search_hits.ts';
 import { hybridReply } from './search_hybrid.ts';
 import { Reader } from './search_options.ts';
 import { pairsInAnyOrder } from './search_pages.ts';
 import { aggregateReply } from './search_pipeline.ts';
 import { isStringOfJson, PATHS, type Scan, scan } from './search_scan.ts';
-import { type Definition, definitionOf, fieldNamed, fieldsOf, type SearchIndex } from './search_schema.ts';
+import {
+  type Definition,
+  definitionOf,
+  fieldNamed,
+  fieldsOf,
+  type SearchIndex,
+  settingsOf,
+} from './search_schema.ts';
 import { UNDECIDED } from './search_values.ts';
 import { blobOf, dimensionsOf, typeOf, VECTOR_TYPES } from './search_vectors.ts';
 import { setTo } from './strings.ts';
@@ -170,6 +178,7 @@ export const SEARCH: Family = {
     reading('FT.SYNDUMP index', synonymsReply, 'newest'),
     read('FT._LIST', (_args, db) => indexesIn(db).map(({ name }) => name), ...TRAITS),
     reading('FT.INFO index', infoReply),
+    reading('FT.EXPLAIN index explained:query INORDER DIALECT 2', explainReply),
     reading('FT.TAGVALS index T', ({ documents }) =>
       [...new Set(documents.flatMap(({ fields }) => fields.T.tags))].sort(),
     ),
@@ -307,7 +316,10 @@ function synonymsReply({ index: { synonyms } }: Scan): Expected {
 
 /** The counts are exact once the index has read the keys that were there before it. */
 function infoReply({ index, documents, skipped }: Scan): Expected {
-  const named = { index_name: index.name, aliases: index.aliases };
+  const isSame = (reply: Reply): boolean =>
+    Array.isArray(reply) && settingsOf(definitionOf(reply)) === settingsOf(index.definition);
+  const words = new Matcher(() => settingsOf(index.definition), isSame);
+  const named = { index_name: index.name, aliases: index.aliases, create_arguments: words };
   const counted = {
     ...named,
     num_docs: documents.length,
@@ -369,6 +381,7 @@ function find(name: string, db: Database): SearchIndex | undefined {
 
 function indexOf(args: Arguments, db: Database): SearchIndex {
   const index = find(args.one('index'), db);
+  if (index === undefined && args.has('explained')) throw new Refusal('Index not found');
   if (index === undefined)
     throw new Refusal(
       ['query', 'FT.SYNUPDATE', 'FT.SYNDUMP'].some((name) => args.has(name))

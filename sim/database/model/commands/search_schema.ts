@@ -56,6 +56,18 @@ export function fieldsOf(reader: Reader): Field[] {
   return fields;
 }
 
+/** The same text for definitions that differ only in the order of their options, and in naming their defaults. */
+export function settingsOf({ options, fields }: Definition): string {
+  const listed = (own: Options, defaults: Options): string[] =>
+    Object.entries({ ...defaults, ...own })
+      .map(([name, words]) => `${name} ${words}`)
+      .sort();
+  return JSON.stringify([
+    listed(options, { PREFIX: [''], LANGUAGE: ['english'], SCORE: ['1'] }),
+    fields.map((field) => [field.path, field.name, field.type, listed(field.options, { SPHERICAL: [] })]),
+  ]);
+}
+
 export function fieldNamed({ fields }: Definition, name: string): Field | undefined {
   return fields.find((field) => field.name === name);
 }

@@ -13,7 +13,7 @@ import {
   withParts,
 } from './search_query.ts';
 import type { Document, Scan } from './search_scan.ts';
-import { fieldNamed } from './search_schema.ts';
+import { type Definition, fieldNamed } from './search_schema.ts';
 import { scoresOf } from './search_scores.ts';
 import { HAN } from './search_text.ts';
 import { isAbout, UNDECIDED } from './search_values.ts';
@@ -49,8 +49,7 @@ export class Selection {
     if (range) parts.push({ is: 'numbers', field: range[0], words: range.slice(1) });
     if (circle) parts.push({ is: 'circle', field: circle[0], words: circle.slice(1) });
     const whole = merged(joined('and', parts));
-    const mayBeChinese = definition.options.LANGUAGE?.[0] === 'chinese' || definition.options.LANGUAGE_FIELD;
-    this.clause = mayBeChinese ? withChinesePhrases(whole) : whole;
+    this.clause = withChinesePhrases(whole, definition);
     this.nearest = nearest;
     this.alias =
       nearest?.alias ??
@@ -117,10 +116,11 @@ function distanceIn(match: Match): number | null {
 }
 
 /** Chinese is indexed by its characters, so a word is also sought as a phrase of those. */
-function withChinesePhrases(clause: Clause): Clause {
+export function withChinesePhrases(clause: Clause, definition: Definition): Clause {
+  if (definition.options.LANGUAGE?.[0] !== 'chinese' && !definition.options.LANGUAGE_FIELD) return clause;
   const isWord = clause.is === 'word' && clause.pattern.is !== 'fuzzy' && clause.pattern.is !== 'wildcard';
   const given = isWord ? clause.pattern.text : clause.is === 'phrase' ? clause.text : '';
   const text = given.replaceAll(new RegExp(`${HAN.source}(?=${HAN.source})`, 'g'), '$& ');
-  if (text === given) return withParts(clause, withChinesePhrases);
+  if (text === given) return withParts(clause, (part) => withChinesePhrases(part, definition));
   return { is: 'or', parts: [clause, clause.is === 'phrase' ? { ...clause, text } : { is: 'phrase', text }] };
 }
