@@ -17,10 +17,11 @@ export function directTrial(families: readonly string[]): Trial['run'] {
 export const tryTime: Trial['run'] = trialOf(expiringKeys);
 
 function trialOf(makeWorkload: MakeWorkload): Trial['run'] {
-  return (random, mark) => {
+  return (random, mark, wanted) => {
     for (const [at, commands] of RUN_COMMANDS.entries()) {
       const played = playDrawn(random.fork(`${at}`), makeWorkload, commands, mark);
-      if (played.failure !== null) return describeFailure(shrink(played));
+      if (played.failure !== null)
+        return wanted === 'verdict' ? played.failure : describeFailure(shrink(played));
     }
     return null;
   };

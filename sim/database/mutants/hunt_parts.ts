@@ -56,7 +56,8 @@ export function playRun({ part, seed }: Run, stormMs: number, files: SceneFiles)
         if (play(own) !== null) return 'scene';
     return '';
   }
-  if (!part.startsWith(CORPUS)) return playSeed(`${seed}/${part}`, { stormMs }).failure?.check ?? '';
+  if (!part.startsWith(CORPUS))
+    return playSeed(`${seed}/${part}`, { stormMs }, 'verdict').failure?.check ?? '';
   const start = Number(part.slice(CORPUS.length)) * REPLAYED_AT_ONCE;
   for (const line of corpus().slice(start, start + REPLAYED_AT_ONCE)) {
     const { failure } = playShortScenario(decodeShortScenario(line)).result;

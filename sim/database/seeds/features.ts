@@ -33,7 +33,11 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     talks: 1,
     'one-node': 1,
   }),
-  'dumps and exports': feature('kinds/rdb tools/exchange server/features/exports', { copies: 3 }),
+  'dumps and exports': feature('kinds/rdb tools/exchange server/features/exports', {
+    copies: 2,
+    exports: 2,
+    'direct-collections': 1,
+  }),
   'state machine': feature('kv', {
     'command-trial': 4,
     'time-trial': 1,
@@ -66,7 +70,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     shards: 4,
     general: 2,
     'paused-leader': 0.5,
-    flood: 1,
+    flood: 0.5,
     'discovery-trial': 1,
     'lost-disk-trial': 0.5,
   }),
@@ -84,7 +88,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     followers: 1,
     'two-regions': 2,
   }),
-  'change stream': feature('changes', { followers: 1 }),
+  'change stream': feature('changes', { followers: 1, targets: 3 }),
   undo: feature('changes/undo', { undo: 1 }),
   'embedded store': feature('embedded tools/inspect', { 'embedded-trial': 3, 'copy-trial': 1 }),
 };

@@ -31,11 +31,11 @@ export function named(seed: string): NamedSeed {
 }
 
 /** Only a storm calls `onLine`, and only the general one takes `stormMs`. */
-export function playSeed(given: string, options: RunOptions): RunResult {
+export function playSeed(given: string, options: RunOptions, wanted?: 'verdict'): RunResult {
   const { seed, name, world } = named(given);
   if (world.kind === 'storm') return runSeed(seed, options);
   if (world.kind === 'steps') return { ...world.play(new SimRandom(seed)).result, seed };
-  return playTrial(seed, name, world.run);
+  return playTrial(seed, name, (random, mark) => world.run(random, mark, wanted));
 }
 
 function playTrial(seed: string, name: string, run: Trial['run']): RunResult {

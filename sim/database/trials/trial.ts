@@ -10,8 +10,8 @@ export type Mark = (name: string) => void;
 
 export interface Trial {
   readonly name: string;
-  /** Returns the failure, or null if every check held. */
-  readonly run: (random: SimRandom, mark: Mark) => string | null;
+  /** Returns the failure, or null if every check held. Some shrink it, unless only the `verdict` is wanted. */
+  readonly run: (random: SimRandom, mark: Mark, wanted?: 'verdict') => string | null;
 }
 
 const TAKEN_PERMILLE = 300;

@@ -42,6 +42,10 @@ interface Weights extends Pick<Profile, 'name' | 'stormMs'> {
   readonly own?: (random: SimRandom) => Partial<AuditOptions>;
 }
 
+/** A world that is aimed at one feature draws each other so many times less often. */
+const AIMED_RARITY = 3;
+const FAULTLESS_PERMILLE = 100;
+
 const USUAL = {
   nodes: [3, 3, 3, 4],
   clients: 5,
@@ -60,10 +64,10 @@ const FOLLOWED = {
   nodes: [1, 1, 3],
   clients: 3,
   splitPermille: 600,
-  driversPermille: 100,
   proxyPermille: 0,
   leanPermille: 900,
 };
+const TARGETS = ['redis', 'redis', 'kafka', 'file'] as const;
 const WEIGHTS: readonly Weights[] = [
   { ...USUAL, name: 'one-node', stormMs: 3000, nodes: [1], splitPermille: 600 },
   { ...USUAL, name: 'collections', stormMs: 4000, splitPermille: 0 },
@@ -105,6 +109,8 @@ const WEIGHTS: readonly Weights[] = [
     splitPermille: 600,
     subjects: ['series', 'keys', 'scans'],
   },
+  { ...FOLLOWED, name: 'targets', own: (random) => ({ streamTarget: random.pick(TARGETS) }) },
+  { ...FOLLOWED, name: 'exports', own: () => ({ hasExports: true }) },
   { ...FOLLOWED, name: 'history', own: () => ({ hasHistory: true, hasFollowers: false }) },
   {
     ...FOLLOWED,
@@ -180,20 +186,23 @@ function regionsOf({ clients, splitPermille }: Weights, random: SimRandom): Audi
 
 function auditOf(weights: Weights, random: SimRandom): AuditOptions {
   if (weights.hasTwoRegions) return regionsOf(weights, random);
+  const rarity = weights.own || weights.subjects ? AIMED_RARITY : 1;
+  const has = (name: string, permille: number): boolean =>
+    random.fork(name).chance(Math.ceil(permille / rarity));
   const atMs = random.between(1, weights.stormMs / 2);
   const upgrade = { atMs, isHeld: atMs % 2 === 0 };
   const audit: AuditOptions = {
     clients: weights.clients,
     isSplit: random.chance(weights.splitPermille),
-    drivers: random.chance(weights.driversPermille) ? DRIVER_COUNT : 0,
+    drivers: has('drivers', weights.driversPermille) ? DRIVER_COUNT : 0,
     userPermille: random.pick([0, 0, 300, 600]),
-    hasProxy: random.fork('proxy').chance(weights.proxyPermille),
-    hasBackups: random.chance(BACKUPS_PERMILLE),
-    hasHistory: random.fork('history').chance(HISTORY_PERMILLE),
-    hasRepairs: random.fork('repairs').chance(REPAIRS_PERMILLE),
-    hasExports: random.fork('exports').chance(EXPORTS_PERMILLE),
-    ...(random.fork('target').chance(TARGET_PERMILLE) && {
-      streamTarget: random.fork('sort of target').pick(['redis', 'redis', 'kafka', 'file'] as const),
+    hasProxy: has('proxy', weights.proxyPermille),
+    hasBackups: has('backups', BACKUPS_PERMILLE),
+    hasHistory: has('history', HISTORY_PERMILLE),
+    hasRepairs: has('repairs', REPAIRS_PERMILLE),
+    hasExports: has('exports', EXPORTS_PERMILLE),
+    ...(has('target', TARGET_PERMILLE) && {
+      streamTarget: random.fork('sort of target').pick(TARGETS),
     }),
     ...(weights.subjects ? { subjects: weights.subjects } : random.chance(UPGRADE_PERMILLE) && { upgrade }),
   };
@@ -203,7 +212,7 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
     ...audit,
     ...(hasCollections && { hasDriverCollections: true }),
     ...(hasScripts && { hasRepeatedScripts: true }),
-    hasFollowers: random.fork('followers').chance(followersPermille(audit)),
+    hasFollowers: has('followers', followersPermille(audit)),
     ...weights.own?.(random.fork('own')),
   };
 }
@@ -255,7 +264,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
       ...((audit.hasHistory || weights.hasTwoRegions) && !isHarsh && { wallClocks: 'together' }),
     },
     faults: {
-      ...(random.chance(nodes === 1 ? 500 : 250) ? NO_FAULTS : faults),
+      ...(random.chance(FAULTLESS_PERMILLE) ? NO_FAULTS : faults),
       aimEveryMs: random.pick([0, 400, 800, 800, 1500]),
       outagePermille: isHarsh ? 1000 : 200,
       memberChangeEveryMs: 0,
