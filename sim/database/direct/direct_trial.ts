@@ -7,7 +7,7 @@ import { describeFailure, playDrawn, shrink } from './runs.ts';
 import { commandsOf, expiringKeys, type MakeWorkload } from './workloads.ts';
 
 /** How many commands each run checks. The long ones build large values. */
-const RUN_COMMANDS = [200, 300, 1000];
+const RUN_COMMANDS = [150, 250, 800];
 
 /** @param families Names of `FAMILIES`, each as often as its weight says. Each run takes one of them, those without keys, and sometimes any other. */
 export function directTrial(families: readonly string[]): Trial['run'] {

@@ -2,13 +2,17 @@
 import { sizeNames } from '../../../src/base/sizes.ts';
 import { DEFAULT_JOURNAL_LIMITS } from '../../../src/kv/changes/journal.ts';
 import type { SimRandom } from '../../env/random.ts';
-import type { Request } from '../model/request.ts';
+import { hasTrait, isWords, type Request } from '../model/request.ts';
+import { parse } from '../model/table.ts';
 import type { Referee } from './referee.ts';
 import type { Manner, PlainStep, Route, Setup, Step } from './steps.ts';
 import type { Workload } from './workloads.ts';
 
 /** The rates that a run chooses from, for each request and in thousandths, and what is drawn then. */
 type Rated<T> = readonly [permilles: readonly number[], draw: (random: SimRandom) => T];
+
+/** How often a step is aimed at the request before it. */
+const AIMED_PERMILLE = 150;
 
 const plain =
   (...steps: PlainStep[]) =>
@@ -22,13 +26,13 @@ const STEPS: readonly Rated<Step[]>[] = [
   [[0, 20], (random) => [{ is: 'new leader', aheadMs: random.pick([-40, 0, 25, 300]) }]],
   [[0, 30, 200], plain('tick')],
   [[0, 30, 200], plain('merge indexes')],
-  [[0, 10], plain('prune')],
+  [[0, 10, 50], plain('prune')],
   [[0, 0, 10], plain('sweep')],
   [[10, 100, 400], (random) => [{ is: 'pass', events: random.between(1, random.pick([3, 30])) }]],
   [[0, 10, 50], plain('flush')],
   [[0, 0, 10], plain('merge tables')],
   [[0, 20, 200], plain('evict')],
-  [[0, 3, 10], (random) => plain(random.pick(['kill', 'power loss']), 'read all', 'sweep')()],
+  [[0, 3, 10, 30], drawRestart],
   [[0, 20, 100], (random) => [{ is: 'feed', limit: random.pick([1, 3, 100, 100]) }]],
   [[0, 30], plain('checked read')],
   [[0, 10], (random) => [{ is: 'scan all', count: random.pick([1, 2, 7, 50]) }]],
@@ -85,16 +89,35 @@ export function drawSetup(random: SimRandom): Setup {
 /** Each step must be played before the next is drawn, since requests are drawn for the model's state. */
 export function* drawSteps(random: SimRandom, workload: Workload, referee: Referee): Iterable<Step> {
   const [steps, manners] = [withRates(STEPS, random), withRates(MANNERS, random)];
-  const stepOf = (request: Request): Step => {
-    const step: Step = { is: 'request', request };
+  const stepOf = (request: Request): Step & Manner => {
+    const step: Step & Manner = { is: 'request', request };
     for (const [permille, draw] of manners) if (random.chance(permille)) Object.assign(step, draw(random));
     return step;
   };
   yield { is: 'new session' };
   for (;;) {
-    for (const request of workload(referee.watched.length > 0)) yield stepOf(request);
+    for (const request of workload(referee.watched.length > 0)) {
+      const step = stepOf(request);
+      yield step;
+      if (step.staysOpen !== undefined && random.chance(AIMED_PERMILLE)) yield { is: 'read all' };
+      if (changesDatabase(request) && random.chance(AIMED_PERMILLE)) yield* drawRestart(random);
+    }
     for (const [permille, draw] of steps) if (random.chance(permille)) yield* draw(random);
   }
+}
+
+/** A flush, or a change of an index, leaves work for later entries. */
+function changesDatabase({ action }: Request): boolean {
+  return isWords(action) && hasTrait(action, 'scans') && parse(action).row.access === 'write';
+}
+
+/** After a flush, the state machine must find in its records all that the replay would have told it. */
+function drawRestart(random: SimRandom): Step[] {
+  const before: Step[] = random.chance(500)
+    ? [{ is: 'flush' }, { is: 'pass', events: random.pick([5, 200]) }]
+    : [];
+  const after: Step[] = random.chance(500) ? [{ is: 'read all' }, { is: 'sweep' }] : [];
+  return [...before, { is: random.pick(['kill', 'power loss']) }, ...after];
 }
 
 function withRates<T>(all: readonly Rated<T>[], random: SimRandom): [number, Rated<T>[1]][] {

@@ -17,6 +17,8 @@ import { START_MS, Subject } from './subject.ts';
 
 /** Long enough that no session expires. */
 const IDLE_MS = 1_000_000_000;
+/** Longer than the usual expiries. */
+const LAST_WAIT_MS = 2_000_000;
 const EMPTY = new Uint8Array(0);
 /** These steps wait for the open request. */
 const ALONE: ReadonlySet<Step['is']> = new Set(['new leader', 'checked read', 'sweep', 'scan all', 'copy']);
@@ -78,6 +80,9 @@ export class Player {
     this.#play({ is: 'read all' });
     this.#play({ is: 'sweep' });
     this.#play({ is: 'feed', limit: 1000 });
+    // A key that the index of expiries lacks shows only once it should be swept.
+    this.#play({ is: 'wait', ms: LAST_WAIT_MS });
+    this.#play({ is: 'sweep' });
     computer.guarded(() => {
       if (keysIn(host.store, sessionRange).length > 0)
         throw new Error('all sessions are closed, but the store has one');

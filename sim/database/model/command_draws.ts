@@ -61,7 +61,7 @@ interface Candidate {
   readonly before: Stored | undefined;
   readonly answer: Expected;
   readonly changes: Draft['changes'];
-  /** It fails, meets no value, changes nothing although it is a write, or destroys a value. False unless the mix spares values. */
+  /** It fails, neither meets nor makes a value, or destroys one. False unless the mix spares values. */
   readonly isWasted: boolean;
 }
 
@@ -243,7 +243,8 @@ export class CommandDraws implements Draws, WordSource {
 
   #wastes(words: Words, changes: Draft['changes']): boolean {
     const [{ row, keys }, { db }] = [parse(words), this];
-    if (row.access === 'read') return keys.length > 0 && keys.every((key) => db.find(key) === undefined);
+    const meetsNothing = keys.length > 0 && keys.every((key) => db.find(key) === undefined);
+    if (row.access === 'read') return meetsNothing;
     let isIdle = true;
     for (const [name, after] of changes) {
       if (db.draft.changes.has(name) && db.draft.changes.get(name) === after) continue;
@@ -254,7 +255,7 @@ export class CommandDraws implements Draws, WordSource {
       const endMs = after?.expiresAtMs ?? Number.POSITIVE_INFINITY;
       if (endMs !== before?.expiresAtMs && endMs < this.nowMs + SHORT_LIFE_MS) return true;
     }
-    return isIdle;
+    return isIdle && meetsNothing;
   }
 
   #drawKey(slot: string): string {
