@@ -131,7 +131,10 @@ export class Inspector {
   *sweep(): Task {
     const { host, wallMs } = this.#subject;
     const { store, machine } = host;
-    const ticksMax = SWEEP_TICKS_MAX + Math.floor(keysIn(store, {}).length / SWEPT_EXPIRED_KEYS.value);
+    // An index may take a tick for each key.
+    const perTick =
+      machine.state.catalogue.searches?.length || machine.isIndexing ? 1 : SWEPT_EXPIRED_KEYS.value;
+    const ticksMax = SWEEP_TICKS_MAX + Math.floor(keysIn(store, {}).length / perTick);
     for (let ticks = 0; machine.isTickDue(wallMs) || machine.isIndexing; ticks++) {
       if (ticks === ticksMax) throw new Error(`${ticks} ticks did not finish the sweep`);
       yield* host.write({ type: 'tick' });

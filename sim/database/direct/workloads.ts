@@ -17,6 +17,7 @@ const WITH_KEYS = FAMILIES.filter(({ type }) => type !== null);
 const OTHER_FAMILY_PERMILLE = 300;
 const MISTAKE_PERMILLE = 20;
 const TTL_MS_MAX = 60;
+const LONG_VALUE_BYTES = 2000;
 
 /** The generator's requests. @param names One of these families takes part, or any if they have no keys of their own. */
 export function commandsOf(names: readonly string[]): MakeWorkload {
@@ -68,7 +69,8 @@ export function expiringKeys(random: SimRandom): Workload {
       ];
     if (draw < 590) return draw < 580 ? ['DEL', key] : ['DEL', ...keys];
     if (draw < 610) return [draw < 597 ? 'FLUSHALL' : 'FLUSHDB'];
-    return ['SET', key, value];
+    // Such a hash has a record of its own, so a flush leaves its key to the sweep.
+    return draw < 700 ? ['HSET', key, 'field', value.padEnd(LONG_VALUE_BYTES, '_')] : ['SET', key, value];
   };
   return () => {
     const database = random.pick(DATABASES);
