@@ -4,7 +4,7 @@ import { type Draws, type Family, read, write } from '../command.ts';
 import type { Database } from '../database.ts';
 import { bytesOf, type Expected, Refusal, textOf } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
-import { putString, STRING_BYTES_MAX, storedString } from './scalars.ts';
+import { STRING_BYTES_MAX, storedString } from './scalars.ts';
 import { GET, setTo } from './strings.ts';
 
 /** The name of a member, or the index of an element. */
@@ -65,7 +65,7 @@ function get(args: Arguments, db: Database): Expected {
 function set(args: Arguments, db: Database): Expected {
   const text = load(args, db);
   if (!isJson(args.one('json'))) throw new Refusal('invalid JSON value');
-  putString(db, args.one('key'), withPart(text, stepsOf(args), compact(args.one('json'))));
+  save(args, db, withPart(text, stepsOf(args), compact(args.one('json'))));
   return 'OK';
 }
 
@@ -89,7 +89,7 @@ function remove(args: Arguments, db: Database): number {
   const steps = stepsOf(args);
   if (steps.length === 0) throw new Refusal('a whole value is deleted with DEL');
   const rest = withoutPart(text, steps);
-  if (rest !== text) putString(db, args.one('key'), rest);
+  if (rest !== text) save(args, db, rest);
   return Number(rest !== text);
 }
 
@@ -118,8 +118,14 @@ function add(args: Arguments, db: Database): Expected {
     ? Number(before) + Number(amount)
     : BigInt(before) + BigInt(amount);
   if (typeof sum === 'number' && !Number.isFinite(sum)) throw new Refusal('would overflow');
-  putString(db, args.one('key'), splice(text, start, end, `${sum}`));
+  save(args, db, splice(text, start, end, `${sum}`));
   return `${sum}`;
+}
+
+/** An edit leaves a document a document. */
+function save(args: Arguments, db: Database, content: string): void {
+  const key = args.one('key');
+  db.put(key, { ...db.find(key), type: 'string', content });
 }
 
 function load(args: Arguments, db: Database): string | undefined {

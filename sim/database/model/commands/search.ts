@@ -138,7 +138,7 @@ export const SEARCH: Family = {
     ...constants('column', { T: '@T', N: '@N', V: '@V', C: '@C', Key: '@__key', Score: '@__score' }),
     ...constants('', {
       root: '$',
-      memberN: PATHS.JSON.N,
+      memberN: 'n',
       nameN: 'N',
       nameG: 'G',
       unit: 'km',
