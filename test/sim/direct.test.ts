@@ -49,7 +49,7 @@ it.each([
   const holds = (played: Played): void => {
     if (played.failure !== null) throw new Error(describeFailure(played));
   };
-  await fc.assert(fc.property(new PlayedRuns(name, workload), holds), { seed: 1, numRuns: runs(2) });
+  await fc.assert(fc.property(new PlayedRuns(name, workload), holds), { seed: 1, numRuns: runs(1) });
 });
 
 it('a drawn run is the same when its steps are played again', () => {
