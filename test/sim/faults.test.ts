@@ -37,7 +37,7 @@ class Storm {
   }
 
   run(): void {
-    expect(runWorld(this.world, STORM_MS, 'none').failure).toBeNull();
+    expect(runWorld(this.world, STORM_MS).failure).toBeNull();
   }
 
   notes(label: string): string[] {

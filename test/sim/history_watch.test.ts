@@ -25,7 +25,7 @@ function run(seed: string, stormMs: number): Held {
     afterEach?.();
     if (++events % 1000 === 0) objectsMax = Math.max(objectsMax, world.history.operations().length);
   };
-  const result = runWorld(world, stormMs, 'none');
+  const result = runWorld(world, stormMs);
   expect(result.failure).toBeNull();
   return { operations: result.operations, heldMax: result.operationsHeldMax, objectsMax };
 }

@@ -15,7 +15,7 @@ function collector(): () => void {
 
 function runAndForget(seed: string): WeakRef<World> {
   const world = new World(seed, null, null);
-  runWorld(world, STORM_MS, 'none');
+  runWorld(world, STORM_MS);
   return new WeakRef(world);
 }
 

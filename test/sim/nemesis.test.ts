@@ -57,7 +57,7 @@ function runStorm(faults: Partial<FaultMix>, seed: string): readonly TimedFault[
     faults: { ...NO_FAULTS, ...faults },
   };
   (world as { options: WorldOptions }).options = quiet;
-  expect(runWorld(world, STORM_MS, 'none').failure).toBeNull();
+  expect(runWorld(world, STORM_MS).failure).toBeNull();
   return world.scenario(STORM_MS).strokes;
 }
 
