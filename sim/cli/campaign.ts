@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { addTo } from '../../src/base/add_to.ts';
-import { named } from '../database/seeds/play_seed.ts';
+import { named, worldNamed } from '../database/seeds/play_seed.ts';
 import { FeaturePairs } from '../database/world/features.ts';
 import type { Failure, RunResult } from '../database/world/result.ts';
 import { Trace } from '../env/trace.ts';
@@ -157,8 +157,11 @@ export class Campaign {
     this.#options = options;
     this.#progress = progress;
     this.#next = options.first;
+    // An unknown world is refused before any thread starts.
+    for (const world of options.worlds ?? []) worldNamed(world);
     this.#store = options.failures === null ? null : new FailureStore(options.failures);
     this.#first = (this.#store?.failures ?? []).map(({ seed, stormMs }) => ({ seed, stormMs }));
+    if (options.lab === undefined) for (const { seed } of this.#first) named(seed);
     for (const { seed, stormMs } of this.#first) if (stormMs === options.stormMs) this.#early.add(seed);
   }
 

@@ -198,7 +198,7 @@ describe('the command line', () => {
   });
 
   it('reports a usage error in one line, with exit code 2', () => {
-    for (const args of [['--seed', '7/backup'], ['toString']]) {
+    for (const args of [['--seed', '7/backup'], ['--world', 'Nothing'], ['toString']]) {
       const { status, stderr } = sim(...args);
       expect(status).toBe(2);
       expect(stderr).toMatch(/^sim: /);

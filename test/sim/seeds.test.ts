@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { FEATURES } from '../../sim/database/seeds/features.ts';
 import { named } from '../../sim/database/seeds/play_seed.ts';
 import { linesOf, seamSources } from '../../sim/database/seeds/seam_sources.ts';
-import { runsOf, SHARES, WEIGHTS } from '../../sim/database/seeds/shares.ts';
+import { SHARES, seedMsOf, WEIGHTS } from '../../sim/database/seeds/shares.ts';
 import { WORLDS } from '../../sim/database/seeds/worlds.ts';
 
 it('every world has a feature and a time', () => {
@@ -22,8 +22,7 @@ it('the weights have about the lines of each feature: if not, run `npm run sim -
 
 it('seeds give each feature its share of the time', () => {
   const drawn = Array.from({ length: 20_000 }, (_none, seed) => named(`${seed}`));
-  const msOf = (seeds: typeof drawn) =>
-    seeds.reduce((sum, { name }) => sum + runsOf(name) * WEIGHTS.worldMs[name], 0);
+  const msOf = (seeds: typeof drawn) => seeds.reduce((sum, { name }) => sum + seedMsOf(name), 0);
   for (const [name, share] of SHARES) {
     const own = msOf(drawn.filter(({ feature }) => feature === name)) / msOf(drawn);
     expect(Math.abs(own / share - 1), name).toBeLessThan(0.35);

@@ -22,12 +22,17 @@ export interface NamedSeed {
 /** @throws EnvelopeError `USAGE` if the seed seems to name a world that does not exist. Its failure would seem fixed. */
 export function named(seed: string): NamedSeed {
   const name = seed.slice(seed.lastIndexOf('/') + 1);
-  const world = seed.includes('/') ? WORLDS.get(name) : undefined;
-  if (world !== undefined) return { seed, name, world, feature: null };
-  if (/^\d+\/[a-z-]+$/.test(seed))
-    throw new EnvelopeError('USAGE', `there is no world ${name}; there are ${[...WORLDS.keys()].join(', ')}`);
+  const isNamed = /^\d+\/[a-z-]+$/.test(seed) || (seed.includes('/') && WORLDS.has(name));
+  if (isNamed) return { seed, name, world: worldNamed(name), feature: null };
   const drawn = drawWorld(new SimRandom(seed));
   return { ...named(`${seed}/${drawn.world}`), feature: drawn.feature };
+}
+
+/** @throws EnvelopeError `USAGE` */
+export function worldNamed(name: string): SmallWorld {
+  const world = WORLDS.get(name);
+  if (world !== undefined) return world;
+  throw new EnvelopeError('USAGE', `there is no world ${name}; there are ${[...WORLDS.keys()].join(', ')}`);
 }
 
 /** Only a storm calls `onLine`, and only the general one takes `stormMs`. */

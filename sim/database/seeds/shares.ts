@@ -35,7 +35,7 @@ const CHANCES = normalized(
   Object.entries(FEATURES).flatMap(([feature, { worlds }]) =>
     [...normalized(Object.entries(worlds))].map(([world, part]): [Drawn, number] => [
       { feature, world },
-      (part * (SHARES.get(feature) ?? 0)) / (msOf(world) * runsOf(world)),
+      (part * (SHARES.get(feature) ?? 0)) / seedMsOf(world),
     ]),
   ),
 );
@@ -57,6 +57,10 @@ export function drawWorld(random: SimRandom): Drawn {
 /** How often a seed runs its world. */
 export function runsOf(world: string): number {
   return world.endsWith('-trial') ? Math.max(1, Math.round(TRIAL_MS / msOf(world))) : 1;
+}
+
+export function seedMsOf(world: string): number {
+  return msOf(world) * runsOf(world);
 }
 
 function msOf(world: string): number {

@@ -22,6 +22,7 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
   'a talk sends it: it is about functions': /^(FCALL_RO|FUNCTION )/,
   'it needs the number from an earlier reply': /^FT\.CURSOR /,
   'only the export tool reads its answer': /^EXPORT($|S )/,
+  'the operator of the profile undo sends it': /^UNDO( |$)/,
   'a talk sends it: it exports or imports a value':
     /^((BF|CF|CMS|TOPK)\.[GS]ET(HEAD|BYTES|ITEMS?)|TDIGEST\.[GS]ETSTATE|TS\.([GS]ETLINKS|LOAD))$/,
   'it does not touch the records of an index': /^FT\.(DEL|EXPLAINCLI)$/,
