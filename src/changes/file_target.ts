@@ -41,6 +41,7 @@ export class FileTarget implements Target {
   #unsyncedBytes = 0;
   /** The first failure of a write or a sync. No call succeeds after it. */
   #failure: Error | null = null;
+  #hasSyncFailed = false;
   #state: 'open' | 'closing' | 'closed' = 'open';
 
   private constructor(open: () => SharedFile, { directory, clock }: Context) {
@@ -106,7 +107,7 @@ export class FileTarget implements Target {
 
   *#prepare(): Steps<void> {
     const file = this.#file;
-    cutAfterLastLine(file, yield* firstZeroIn(file, this.#confirmedBytes ?? file.size()));
+    yield* cutAfterLastLine(file, yield* firstZeroIn(file, this.#confirmedBytes ?? file.size()));
     yield (done) => file.syncName(done);
     yield* this.confirm();
   }
@@ -122,6 +123,7 @@ export class FileTarget implements Target {
     this.#unsyncedBytes = 0;
     this.#file.sync((error) => {
       this.#isSyncing = false;
+      this.#hasSyncFailed ||= error !== null;
       this.#onEnded(error);
     });
   }
@@ -132,18 +134,19 @@ export class FileTarget implements Target {
     const isHealthy = this.#failure === null && this.#state === 'open';
     if (isHealthy && !this.#isSyncing && this.#unsyncedBytes >= UNSYNCED_BYTES_MAX.value) this.#sync();
     if (this.#isWriting || this.#isSyncing) return;
-    if (this.#failure !== null) this.#dropDamage(this.#failure);
+    if (this.#failure !== null) this.#dropDamage();
     if (this.#state !== 'closing') return;
     this.#state = 'closed';
     this.#file.close();
   }
 
   /** After a failed sync, the kernel may go on showing lines that the disk lacks, and report later syncs as successful. */
-  #dropDamage(failure: Error): void {
+  #dropDamage(): void {
     const file = this.#file;
-    const isOfSync = 'operation' in failure && failure.operation === 'sync';
     try {
-      cutAfterLastLine(file, Math.min(file.size(), (isOfSync ? this.#confirmedBytes : null) ?? Infinity));
+      const end = Math.min(file.size(), (this.#hasSyncFailed ? this.#confirmedBytes : null) ?? Infinity);
+      // The last line is this run's own, and so is short enough for one turn.
+      for (const _pause of cutAfterLastLine(file, end));
     } catch (error) {
       // The next start cuts half a line, and the first failure is the one to report.
       if (!(error instanceof EnvelopeError)) throw error;
@@ -166,12 +169,13 @@ function* firstZeroIn(file: SharedFile, from: number): Steps<number> {
 }
 
 /** Keeps the whole lines before `end`. @throws EnvelopeError `USAGE` if the unfinished line is not an event's. */
-function cutAfterLastLine(file: SharedFile, end: number): void {
+function* cutAfterLastLine(file: SharedFile, end: number): Steps<void> {
   let lineAt = 0;
   for (let to = end; to > 0 && lineAt === 0; to -= SEARCH_BYTES.value) {
     const from = Math.max(0, to - SEARCH_BYTES.value);
     const found = toBuffer(file.read(from, to - from)).lastIndexOf(NEWLINE);
     if (found >= 0) lineAt = from + found + 1;
+    else yield null;
   }
   if (lineAt === file.size()) return;
   // After a power failure, some file systems show zeros in place of what was not synced.

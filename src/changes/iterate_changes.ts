@@ -35,7 +35,8 @@ class Handover implements Target {
 
   *write(events: readonly StreamEvent[]): Steps<void> {
     yield (done) => {
-      this.#write = { events, done: () => queueMicrotask(() => done(null)) };
+      // Fake timers replace `queueMicrotask`.
+      this.#write = { events, done: () => void Promise.resolve(null).then(done) };
       this.#wake();
     };
   }
@@ -124,6 +125,10 @@ async function run(options: ChangesOptions, target: Handover, signal: AbortSigna
           onSwitch,
         }).run(),
       );
+    } catch (error) {
+      // The steps have wrapped a reason that is no `Error`.
+      signal.throwIfAborted();
+      throw error;
     } finally {
       close();
       if (data !== null) await runToEnd(directory.save(target.handled.ids));

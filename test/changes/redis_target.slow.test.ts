@@ -280,6 +280,18 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     expect([await redis.text('DBSIZE'), RedisTarget.stageIn(context.directory)]).toEqual(['3', 'finished']);
   });
 
+  it('loses that shift also where fields have no expiries, as in Valkey 8', async () => {
+    const { redis, open, context } = await start('rename-command HPEXPIRETIME ""');
+    const target = await open();
+    await send(target, sampleEvent(1));
+    await runToEnd(target.confirm());
+    await runToEnd(context.directory.save({ ...(context.directory.state as object), owed: undefined }));
+    await redis.text('HSET', 'hash', 'field', '1');
+    await redis.text('PEXPIREAT', 'hash', String(5e13 + Number(EXPIRY)));
+    await open();
+    expect(await redis.text('PEXPIRETIME', 'hash')).toBe(EXPIRY);
+  });
+
   it('is refused with keys, unless they may be overwritten', async () => {
     const { redis, open } = await start();
     await redis.link.ask([['MSET', 'k', 'old', 'other', 'stays']]);

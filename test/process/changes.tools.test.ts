@@ -93,8 +93,8 @@ it('the iterator gives an event again until the next has been asked for', async 
   const iterator = changes({ ...options, signal: ending.signal });
   await iterator.next();
   const waiting = iterator.next();
-  ending.abort(new Error('enough'));
-  await expect(waiting).rejects.toThrow('enough');
+  ending.abort('enough');
+  await expect(waiting).rejects.toBe('enough');
   await ask(['SET', 'd', '4']);
   expect(await take(1)).toEqual(['d']);
 });

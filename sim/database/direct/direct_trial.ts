@@ -17,11 +17,12 @@ export function directTrial(families: readonly string[]): Trial['run'] {
 export const tryTime: Trial['run'] = trialOf(expiringKeys);
 
 function trialOf(makeWorkload: MakeWorkload): Trial['run'] {
-  return (random, mark, wanted) => {
+  return (random, mark, options) => {
     for (const [at, commands] of RUN_COMMANDS.entries()) {
       const played = playDrawn(random.fork(`${at}`), makeWorkload, commands, mark);
+      options?.onChecked(played.checked);
       if (played.failure !== null)
-        return wanted === 'verdict' ? played.failure : describeFailure(shrink(played));
+        return options?.skipsShrinking ? played.failure : describeFailure(shrink(played));
     }
     return null;
   };

@@ -10,7 +10,7 @@ import { membersOf } from '../model/commands/members.ts';
 import { readsOfIndex } from '../model/commands/search.ts';
 import { withoutLinks } from '../model/commands/series_rules.ts';
 import { CATALOGUE, Database, nameOf, type Stored } from '../model/database.ts';
-import { bytesOf, describe, groupsOf, matches, type Reply } from '../model/reply.ts';
+import { bytesOf, describe, groupsOf, type Reply } from '../model/reply.ts';
 import type { Words } from '../model/syntax.ts';
 import { dumpOf } from '../model/table.ts';
 import { problemOfRecords } from '../world/audit/records.ts';
@@ -49,11 +49,12 @@ export class Inspector {
   }
 
   readBack(): void {
-    const { state, unread } = this.#referee;
-    const [draft, keys] = [state.draft(), [...unread]];
+    const { unread } = this.#referee;
+    const keys = [...unread];
     unread.clear();
     for (const [name, { database, key }] of keys) {
-      const stored = draft.find(name);
+      // A read that waits for a tick lets the open write end.
+      const stored = this.#referee.state.draft().find(name);
       if (stored !== undefined) this.#readWhole(stored);
       else if (database !== CATALOGUE) this.#read(database, ['EXISTS', key]);
     }
@@ -150,15 +151,19 @@ export class Inspector {
   /** The rows of INFO: each database that has keys, with their number and that of those with an expiry. */
   *#count(): Task {
     const readLevel = { consistency: 'stale', maxAgeMs: 1, minRevision: 0, answer: 'plain' } as const;
+    const start = this.#referee.state;
     const rows = replyTo(yield* this.#subject.host.read({ type: 'census', readLevel }));
-    const databases = Map.groupBy(this.#referee.state.draft().all(), ({ database }) => `db${database}`);
-    const right = [...databases].map(([name, all]) => [
-      name,
-      all.length,
-      all.filter((one) => one.expiresAtMs !== null).length,
-    ]);
-    if (!Array.isArray(rows) || !matches(right.sort(), rows.toSorted()))
-      throw new Error(`INFO counts ${describe(rows)}, and not ${describe(right)}`);
+    let right: Reply[] = [];
+    for (let state: State | null = start; state !== null; state = state.next) {
+      const databases = Map.groupBy(state.draft().all(), ({ database }) => `db${database}`);
+      right = [...databases].map(([name, all]) => [
+        name,
+        all.length,
+        all.filter((one) => one.expiresAtMs !== null).length,
+      ]);
+      if (Array.isArray(rows) && describe(right.sort()) === describe(rows.toSorted())) return;
+    }
+    throw new Error(`INFO counts ${describe(rows)}, and not ${describe(right)}`);
   }
 
   *#scan(database: number, command: Words, count: number, width: number, right: readonly string[]): Task {

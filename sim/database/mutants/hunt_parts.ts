@@ -57,7 +57,7 @@ export function playRun({ part, seed }: Run, stormMs: number, files: SceneFiles)
     return '';
   }
   if (!part.startsWith(CORPUS))
-    return playSeed(`${seed}/${part}`, { stormMs }, 'verdict').failure?.check ?? '';
+    return playSeed(`${seed}/${part}`, { stormMs, skipsShrinking: true }).failure?.check ?? '';
   const start = Number(part.slice(CORPUS.length)) * REPLAYED_AT_ONCE;
   for (const line of corpus().slice(start, start + REPLAYED_AT_ONCE)) {
     const { failure } = playShortScenario(decodeShortScenario(line)).result;

@@ -4,7 +4,7 @@ import { EnvelopeError, toError } from '../../../src/base/errors.ts';
 import { setRareProbe } from '../../../src/base/rare.ts';
 import { SimRandom } from '../../env/random.ts';
 import { Trace } from '../../env/trace.ts';
-import type { Trial } from '../trials/trial.ts';
+import type { Trial, TrialOptions } from '../trials/trial.ts';
 import type { RunOptions, RunResult } from '../world/result.ts';
 import { runSeed } from '../world/run.ts';
 import { drawWorld, runsOf } from './shares.ts';
@@ -36,21 +36,28 @@ export function worldNamed(name: string): SmallWorld {
 }
 
 /** Only a storm calls `onLine`, and only the general one takes `stormMs`. */
-export function playSeed(given: string, options: RunOptions, wanted?: 'verdict'): RunResult {
+export function playSeed(
+  given: string,
+  options: RunOptions & Partial<Pick<TrialOptions, 'skipsShrinking'>>,
+): RunResult {
   const { seed, name, world } = named(given);
   if (world.kind === 'storm') return runSeed(seed, options);
   if (world.kind === 'steps') return { ...world.play(new SimRandom(seed)).result, seed };
-  return playTrial(seed, name, (random, mark) => world.run(random, mark, wanted));
+  return playTrial(seed, name, world.run, options);
 }
 
-function playTrial(seed: string, name: string, run: Trial['run']): RunResult {
+function playTrial(seed: string, name: string, run: Trial['run'], { skipsShrinking = false }): RunResult {
+  let operations = 0;
+  const onChecked = (commands: number): void => {
+    operations += commands;
+  };
   const [marks, trace] = [new Set<string>(), new Trace()];
   const mark = (reached: string): void => void marks.add(reached);
   let problem: string | null = null;
   for (let at = 0; at < runsOf(name) && problem === null; at++) {
     setRareProbe({ sometimes: mark, maybe: () => false });
     try {
-      problem = run(new SimRandom(`${seed}/${at}`), mark);
+      problem = run(new SimRandom(`${seed}/${at}`), mark, { skipsShrinking, onChecked });
     } catch (error) {
       // An exception fails this seed, not the whole campaign.
       problem = toError(error).stack ?? String(error);
@@ -62,6 +69,7 @@ function playTrial(seed: string, name: string, run: Trial['run']): RunResult {
   return {
     ...NO_FIGURES,
     seed,
+    operations,
     failure: problem === null ? null : { check: name, message: problem },
     marks: [...marks].sort(),
     hash: trace.hash(),
@@ -71,7 +79,6 @@ function playTrial(seed: string, name: string, run: Trial['run']): RunResult {
 const NO_FIGURES = {
   simulatedSeconds: 0,
   events: 0,
-  operations: 0,
   operationsHeldMax: 0,
   wholeChecks: 0,
   undecided: 0,

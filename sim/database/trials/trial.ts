@@ -8,10 +8,17 @@ import { InvariantViolation } from '../world/checks/invariants.ts';
 /** Receives the name of each `sometimes` mark (`src/base/rare.ts`) that a trial reaches. */
 export type Mark = (name: string) => void;
 
+/** Only direct trials heed these. */
+export interface TrialOptions {
+  /** A hunt only asks whether a run fails. */
+  readonly skipsShrinking: boolean;
+  onChecked(commands: number): void;
+}
+
 export interface Trial {
   readonly name: string;
-  /** Returns the failure, or null if every check held. Some shrink it, unless only the `verdict` is wanted. */
-  readonly run: (random: SimRandom, mark: Mark, wanted?: 'verdict') => string | null;
+  /** Returns the failure, or null if every check held. */
+  readonly run: (random: SimRandom, mark: Mark, options?: TrialOptions) => string | null;
 }
 
 const TAKEN_PERMILLE = 300;

@@ -7,8 +7,8 @@ import { bulkOf } from '../../tools/exchange/record.ts';
 import type { RedisLink } from './redis_link.ts';
 
 const PAGE = ['COUNT', '1000'];
-/** A Redis before 7.4 has no expiries of fields, and refuses NOVALUES. */
-const NO_TIMED_FIELDS = /^ERR syntax error/;
+/** A Redis before 7.4 has no expiries of fields, and refuses NOVALUES. Valkey 8 takes that, and lacks HPEXPIRETIME. */
+const NO_TIMED_FIELDS = /^ERR (syntax error|unknown command)/;
 
 interface Page {
   readonly cursor: string;
@@ -49,9 +49,14 @@ function* releaseFields(link: RedisLink, hashes: readonly Buffer[]): Steps<void>
     );
     const pages = scans.map(({ key }, at) => ({ key, ...fieldPageOf(link, replies[at]) }));
     const filled = pages.filter(({ names }) => names.length > 0);
-    const expiries = yield* link.ask(
+    const expiries = yield* link.send(
       filled.map(({ key, names }) => ['HPEXPIRETIME', key, 'FIELDS', String(names.length), ...names]),
     );
+    for (const reply of expiries) {
+      if (reply.type !== 'error') continue;
+      if (NO_TIMED_FIELDS.test(reply.text)) return;
+      throw link.refusal(reply.text);
+    }
     yield* link.ask(filled.flatMap(({ key, names }, at) => releasesOfFields(key, names, expiries[at])));
     scans = pages.filter(({ cursor }) => cursor !== '0');
   }
