@@ -21,11 +21,11 @@ it('the weights have about the lines of each feature: if not, run `npm run sim -
 });
 
 it('seeds give each feature its share of the time', () => {
-  const drawn = Array.from({ length: 20_000 }, (_none, seed) => named(`${seed}`));
+  const drawn = Array.from({ length: 5000 }, (_none, seed) => named(`${seed}`));
   const msOf = (seeds: typeof drawn) => seeds.reduce((sum, { name }) => sum + seedMsOf(name), 0);
   for (const [name, share] of SHARES) {
     const own = msOf(drawn.filter(({ feature }) => feature === name)) / msOf(drawn);
-    expect(Math.abs(own / share - 1), name).toBeLessThan(0.35);
+    expect(Math.abs(own / share - 1), name).toBeLessThan(0.2);
   }
 });
 

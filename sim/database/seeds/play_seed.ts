@@ -24,7 +24,7 @@ export function named(seed: string): NamedSeed {
   const name = seed.slice(seed.lastIndexOf('/') + 1);
   const isNamed = /^\d+\/[a-z-]+$/.test(seed) || (seed.includes('/') && WORLDS.has(name));
   if (isNamed) return { seed, name, world: worldNamed(name), feature: null };
-  const drawn = drawWorld(new SimRandom(seed));
+  const drawn = drawWorld(seed);
   return { ...named(`${seed}/${drawn.world}`), feature: drawn.feature };
 }
 

@@ -3,7 +3,7 @@
  * release counts three times. `weights.json` has those lines and the cost of each world: `npm run sim -- weigh` writes it.
  */
 
-import type { SimRandom } from '../../env/random.ts';
+import { SimRandom } from '../../env/random.ts';
 import { FEATURES } from './features.ts';
 import weights from './weights.json' with { type: 'json' };
 
@@ -21,6 +21,7 @@ const TRIAL_MS = 300;
 /** For a world that has not been weighed yet. */
 const USUAL_MS = 500;
 const DRAWN_MAX = 2 ** 30;
+const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
 
 /** Each feature's share of the time. They add up to 1. */
 export const SHARES: ReadonlyMap<string, number> = normalized(
@@ -45,8 +46,10 @@ interface Drawn {
   readonly world: string;
 }
 
-export function drawWorld(random: SimRandom): Drawn {
-  let left = random.below(DRAWN_MAX) / DRAWN_MAX;
+/** Multiples of the golden ratio spread evenly, so even a short campaign gives each world about its share. */
+export function drawWorld(seed: string): Drawn {
+  const number = /^\d{1,9}$/.test(seed) ? Number(seed) : new SimRandom(seed).below(DRAWN_MAX);
+  let left = (number * GOLDEN_RATIO) % 1;
   for (const [drawn, chance] of CHANCES) {
     left -= chance;
     if (left < 0) return drawn;

@@ -8,7 +8,7 @@ import type { RunRecord } from '../../../sim/report/record.ts';
 import { CHROMIUM, isReadable, launchChromium } from '../../chromium.ts';
 import { scratchFolder } from '../../scratch_folder.ts';
 
-const EXAMPLE = /^npm run sim -- (--seed \d+ --mutant \S+ --report) /m;
+const EXAMPLE = /^npm run sim -- (--seed \S+ --mutant \S+ --report) /m;
 
 if (CHROMIUM === undefined) process.stderr.write("left out: the report's page; needs Chromium on the PATH\n");
 
