@@ -4,7 +4,7 @@
  * work is done in slices like any other.
  */
 
-import { Draft } from '../../kv/drafts/draft.ts';
+import { Drafted } from '../../kv/changes/drafted.ts';
 import {
   isPoint,
   isPointWrite,
@@ -100,8 +100,8 @@ export function divideByCopying(point: Point, group: Grouping): Division {
 }
 
 function* runWithCopies(keys: LiveKeys, { bucket, others, dumps, point }: WithCopies): Work<Result> {
-  const draft = new Draft(keys.cells);
-  const drafted = new LiveKeys(draft, { ...keys.state });
+  const draft = new Drafted(new LiveKeys(keys.cells, { ...keys.state }), 'part');
+  const drafted = draft.keys;
   // A read has no revision, and a copy with an earlier one could be hidden by a pending drop of its bucket.
   drafted.revision = isPointWrite(point) ? keys.revision : Number.MAX_SAFE_INTEGER;
   drafted.asOfMs = keys.asOfMs;

@@ -73,6 +73,19 @@ it('a transaction or script that is rolled back sends nothing', () => {
   expect(heardBy(subscriber)).toEqual(['set b']);
 });
 
+it("a command that stores what it has read in another shard sends its target's events", () => {
+  const rig = started(1, 2);
+  const [client, from, to] = [rig.client(), keyIn(0, 2), keyIn(1, 2)];
+  client.ask(`SADD ${from} 1`);
+  const subscriber = subscribed(rig.client());
+  const stores = [`SUNIONSTORE ${to} ${from}`, `ZUNIONSTORE ${to} 1 ${from}`, `SORT ${from} STORE ${to}`];
+  expect(client.pipeline(...stores, `SDIFFSTORE ${to} ${from} ${from}`)).toEqual([1, 1, 1, 0]);
+  rig.run(500);
+  expect(heardBy(subscriber)).toEqual(
+    ['sunionstore', 'zunionstore', 'sortstore', 'del'].map((name) => `${name} ${to}`),
+  );
+});
+
 it('RENAME and COPY across shards send their own events', () => {
   const rig = started(1, 2);
   const [subscriber, from, to] = [subscribed(rig.client()), keyIn(0, 2), keyIn(1, 2)];
