@@ -98,13 +98,18 @@ class Field {
   readonly opening: DataView;
   #buffer: ArrayBufferLike = new ArrayBuffer(0);
   #view = new DataView(this.#buffer);
+  #bytes: Uint8Array | null = null;
 
   constructor(name: string) {
     this.name = name;
     this.opening = viewOf(utf8(`,"${name}":"`));
   }
 
-  viewOf({ buffer }: Uint8Array): DataView {
+  viewOf(bytes: Uint8Array): DataView {
+    // Reading `buffer` is a call into V8's runtime.
+    if (bytes === this.#bytes) return this.#view;
+    this.#bytes = bytes;
+    const { buffer } = bytes;
     if (buffer !== this.#buffer) {
       this.#buffer = buffer;
       this.#view = new DataView(buffer);
@@ -155,7 +160,7 @@ export class LineEncoder implements EventEncoder {
     this.#field(this.#key, set.payload, set.keyStart, set.keyEnd);
     this.#bytes(PLAIN_WRITE);
     if (before !== null) this.#field(this.#before, before.bytes, before.start, before.end);
-    this.#field(this.#after, set.payload, set.keyEnd);
+    this.#field(this.#after, set.payload, set.keyEnd, set.payload.length, this.#key);
     this.#ascii('}\n');
   }
 
@@ -193,13 +198,14 @@ export class LineEncoder implements EventEncoder {
     return piece;
   }
 
-  #field(field: Field, bytes: Uint8Array, start = 0, end = bytes.length): void {
+  /** @param viewer A field that has just had the same bytes. */
+  #field(field: Field, bytes: Uint8Array, start = 0, end = bytes.length, viewer = field): void {
     const [opening, length] = [field.opening, end - start];
     if (length <= LOOP_BYTES_MAX) {
       const buffer = this.#reserve(opening.byteLength + length + 1);
       copyWords(this.#view, this.#length, opening, 0, opening.byteLength);
       const at = this.#length + opening.byteLength;
-      if (copyIfPlain(this.#view, at, field.viewOf(bytes), bytes.byteOffset + start, length)) {
+      if (copyIfPlain(this.#view, at, viewer.viewOf(bytes), bytes.byteOffset + start, length)) {
         buffer[at + length] = QUOTE;
         this.#length = at + length + 1;
         return;

@@ -87,7 +87,7 @@ export class StreamRun {
           disk: directory.disk,
           directory: directory.path,
           // A replay by itself never reclaims dead bytes, since a restore is soon over.
-          tuning: { reclaimAfterMs: DEFAULTS.reclaimAfterMs, ...tuning },
+          tuning: { reclaimAfterMs: DEFAULTS.reclaimAfterMs, keepsFlushed: true, ...tuning },
           ...(memoryBytes && { memtablesBytes: memoryBytes / 4 }),
           sink,
         }),

@@ -69,6 +69,9 @@ export class Memtables implements ByHandle {
   #active: Memtable;
   /** A flushed memtable kept for reuse. A new one makes the system zero tens of megabytes. */
   #spare: Memtable | null = null;
+  /** The spare is the last memtable that was flushed, so the tables have nothing newer. */
+  #isSpareLatest = false;
+  readonly #keepsFlushed: boolean;
   /** True if nothing has been written since the last call of `rest`. */
   #isAtRest = false;
   #immutables: ImmutableMemtable[] = [];
@@ -89,7 +92,8 @@ export class Memtables implements ByHandle {
   #isSuspended = false;
 
   /** @param flushedIndex The last log index that the tables cover. */
-  constructor(memtableBytes: number, flushedIndex: Index, budget: ResidentBudget) {
+  constructor(memtableBytes: number, flushedIndex: Index, budget: ResidentBudget, keepsFlushed = false) {
+    this.#keepsFlushed = keepsFlushed;
     this.#memtableBytes = memtableBytes;
     this.hasResidentSet = budget.bytesMax > 0;
     this.#residents = new ResidentSet(budget);
@@ -305,6 +309,12 @@ export class Memtables implements ByHandle {
     return 'nothing';
   }
 
+  /** Goes on where `find` has found nothing. The next entry may overwrite the value's bytes. */
+  findFlushed(key: Uint8Array, place: ValuePlace, hash: number): Lookup {
+    const spare = this.#isSpareLatest ? this.#spare : null;
+    return spare === null ? 'nothing' : findInMemtable(spare, key, this.visible, place, hash);
+  }
+
   /** The store is closed. */
   releaseResidents(): void {
     this.#residents.clear();
@@ -324,6 +334,7 @@ export class Memtables implements ByHandle {
     this.close();
     this.#immutables.push({ memtable: this.#active, coveredIndex: this.#appliedIndex });
     if (this.#spare !== null) sometimes('a memtable is used again');
+    this.#spare?.clear();
     this.#active = this.#spare ?? new Memtable(this.#memtableBytes);
     this.#spare = null;
     this.#activeSince = ++this.#writes;
@@ -341,14 +352,15 @@ export class Memtables implements ByHandle {
    */
   retireOldest(): void {
     const flushed = this.#immutables.shift();
-    if (flushed === undefined || this.#isAtRest || this.filled < SPARE_AT) return;
+    this.#isSpareLatest = false;
+    if (flushed === undefined || this.#isAtRest || (this.filled < SPARE_AT && !this.#keepsFlushed)) return;
     const { memtable } = flushed;
     if (!memtable.isReusable) {
       rarely('a memtable that was flushed is still read, or has grown');
       return;
     }
-    memtable.clear();
     this.#spare = memtable;
+    this.#isSpareLatest = true;
   }
 
   /** Drops all memtables, because the tables now hold the whole state as of `index`. */
@@ -357,6 +369,7 @@ export class Memtables implements ByHandle {
     this.#forgetEmpty();
     this.#active = new Memtable(this.#memtableBytes);
     this.#immutables = [];
+    this.#isSpareLatest = false;
     this.#residents.absorbed = 0;
     this.#appliedIndex = index;
     this.#closedIndex = index;

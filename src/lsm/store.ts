@@ -128,7 +128,12 @@ export class Store implements StoreEvents {
 
   private constructor(settings: StoreSettings, files: OpenedFiles, opened: readonly OpenedTable[]) {
     this.#options = settings;
-    this.#memtables = new Memtables(settings.memtableBytes, files.state.flushedIndex, settings.residents);
+    this.#memtables = new Memtables(
+      settings.memtableBytes,
+      files.state.flushedIndex,
+      settings.residents,
+      settings.keepsFlushed,
+    );
     this.#background = new BackgroundWork(settings, files, opened, this.#memtables, this);
     this.#tables = this.#background.tables;
   }
@@ -300,6 +305,16 @@ export class Store implements StoreEvents {
     if (cached === null) return this.#findAt(key, this.#memtables.visible, hash);
     this.#place.set(wholeOf(cached), 0, cached.length);
     return this.#place;
+  }
+
+  /** Like `find`, but also looks in the last flushed memtable if that is kept. The bytes are valid until the next entry. */
+  findRecent(key: Uint8Array): ValuePlace | null {
+    const [memtables, place, hash] = [this.#memtables, this.#place, hashKey(key)];
+    if (memtables.cached(key, hash) !== null) return this.find(key);
+    const { visible } = memtables;
+    const unflushed = memtables.find(key, visible, place, hash);
+    const found = unflushed === 'nothing' ? memtables.findFlushed(key, place, hash) : unflushed;
+    return finishLookup(found, this.#tables.version, key, visible, this.#reads, place, hash);
   }
 
   has(key: Uint8Array): boolean {

@@ -74,6 +74,8 @@ export interface StoreOptions {
   readonly scrubBytesPerSecond?: number;
   /** After this long with few or no writes, the store looks for dead bytes and compacts them away. 0 disables that. */
   readonly reclaimAfterMs?: number;
+  /** Keeps the last flushed memtable for `findRecent`, also while writes are slow. */
+  readonly keepsFlushed?: boolean;
   /** The free space of the disk, if the owner watches it. */
   readonly space?: SharedSpace;
   /** Timers for the reclaimer, which need not keep the process alive. Default: `clock`. */
@@ -201,6 +203,7 @@ export const DEFAULTS = {
   blockCacheBytes: 0,
   scrubBytesPerSecond: 0,
   reclaimAfterMs: 5000,
+  keepsFlushed: false,
   deadRunKeys: 16,
   runBuilder: null as RunBuilder | null,
   expiry: null as ExpiryRule | null,

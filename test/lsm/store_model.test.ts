@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../src/codec/bytes.ts';
+import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Store } from '../../src/lsm/store.ts';
 import { contents, get, put, Rig, TINY } from './rig.ts';
 
@@ -70,7 +70,7 @@ class Run {
 
   constructor(seed: string) {
     this.#rig = new Rig(seed, { poisonViews: true });
-    this.#store = this.#rig.open(TINY);
+    this.#store = this.#rig.open({ ...TINY, keepsFlushed: true });
   }
 
   apply(one: Step): void {
@@ -146,7 +146,7 @@ class Run {
   }
 
   #reopen(): void {
-    this.#store = this.#rig.open(TINY);
+    this.#store = this.#rig.open({ ...TINY, keepsFlushed: true });
     expect(this.#store.flushedIndex).toBeLessThanOrEqual(this.#entries.length);
     // Before anything is replayed the store is as of its flushed index.
     expect(contents(this.#store)).toEqual(sorted(modelOf(this.#entries, this.#store.flushedIndex)));
@@ -169,6 +169,8 @@ class Run {
     for (const name of ['a', 'ab', 'abc', '', 'absent', ...model.keys()]) {
       const found = get(this.#store, name);
       if (found !== (model.get(name) ?? null)) expect.fail(`'${name}' is ${found}`);
+      const recent = this.#store.findRecent(utf8(name))?.view.slice();
+      if ((recent ? fromUtf8(recent) : null) !== found) expect.fail(`'${name}' is recently ${recent}`);
     }
     expect(contents(this.#store)).toEqual(sorted(model));
   }

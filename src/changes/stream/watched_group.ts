@@ -57,9 +57,9 @@ export class WatchedGroup implements CommandReader {
 
   /** It takes a SET that replaces no key or a lasting string. */
   onPlainSet({ index, timeMs, write: set, state }: AppliedEntry<SetInPayload>): boolean {
-    if (state.drops.size > 0 || this.#store.find === undefined) return false;
+    if (state.drops.size > 0 || this.#store.findRecent === undefined) return false;
     if (!this.#batch.selects(set)) return true;
-    const place = this.#store.find(lentStoreKey(set.bucket, set.payload, set.keyStart, set.keyEnd));
+    const place = this.#store.findRecent(lentStoreKey(set.bucket, set.payload, set.keyStart, set.keyEnd));
     const before = place && decodePlaced(place);
     if (before !== null && (storedTag(before) !== PLAIN.tag || before.expiresAtMs !== NEVER)) return false;
     const [history, shard] = [this.#history, this.#shard];

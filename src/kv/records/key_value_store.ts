@@ -20,8 +20,8 @@ export interface KeyValueStore {
   get(key: Uint8Array): Uint8Array | null;
   /** Like `get`, but does not read a large value, or encode a decoded one. @param hash The key's `hashKey`. */
   peek(key: Uint8Array, hash?: number): AnyValue | null;
-  /** Like `peek`, without a view. The next lookup overwrites the result. */
-  find?(key: Uint8Array): ValuePlace | null;
+  /** Like `peek`, without a view. The next lookup or entry overwrites the result. */
+  findRecent?(key: Uint8Array): ValuePlace | null;
   /** Offers the decoded form of the key's current value to the resident set. */
   keep?(key: Uint8Array, record: DecodedRecord): void;
   readonly byHandle?: ByHandle | undefined;
