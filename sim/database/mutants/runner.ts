@@ -79,7 +79,7 @@ export class Hunter {
   /** The number of the switch of each mutant that has one, by name. */
   readonly #numbers: Map<string, number>;
   #bundled: Promise<string> | null = null;
-  /** `planted` names the bugs that are compiled into the thread's program. It is '' for the program with switches. */
+  /** `planted` names the bugs that are compiled into the thread's program. All other bugs have switches there. */
   readonly #idle: { planted: string; thread: HuntThread }[] = [];
 
   /** @param mutants All bugs that will be hunted. */
@@ -147,12 +147,16 @@ export class Hunter {
     return this.#bundled;
   }
 
-  #switching(): SourceChange {
+  /** @param planted These are compiled in. The others get switches, unless a planted one has changed their text. */
+  #switching(planted: readonly Mutant[] = []): SourceChange {
     return {
       filter: filterOf(this.#mutants),
       before: switchGlobals(this.#mutants.length),
-      change: (file, text) => {
-        const mutants = inFile(this.#mutants, file);
+      change: (file, source) => {
+        const text = inFile(planted, file).reduce(plantIn, source);
+        const mutants = inFile(this.#mutants, file).filter(
+          (mutant) => !planted.includes(mutant) && (text === source || text.split(mutant.find).length === 2),
+        );
         return mutants.length === 0 ? text : insertBugSwitches(text, mutants, this.#numbers);
       },
     };
@@ -165,10 +169,7 @@ export class Hunter {
     limits: HuntLimits,
     onFound: (suspect: Suspect, outcome: Outcome) => void,
   ): Promise<number> {
-    const { planted = [], switched = [] } = Object.groupBy(left, ({ bug }) =>
-      bug === null ? 'planted' : 'switched',
-    );
-    const groups = [planted, switched];
+    const groups = [[...left]];
     let firstMs: number | undefined;
     let heldMs: number | undefined;
     try {
@@ -200,8 +201,8 @@ export class Hunter {
   ): Promise<{ outcome: Outcome | null; involved: readonly Suspect[] }> {
     const { stormMs, shrinkSeconds } = limits;
     const bugs = group.flatMap(({ bug }) => bug ?? []);
-    const planted = bugs.length === group.length ? [] : group.map(({ mutant }) => mutant);
-    const order: HuntOrder = { ...run, stormMs, bugs: planted.length === 0 ? bugs : [], shrinkSeconds: null };
+    const planted = group.flatMap(({ bug, mutant }) => (bug === null ? mutant : []));
+    const order: HuntOrder = { ...run, stormMs, bugs, shrinkSeconds: null };
     let answer: HuntAnswer;
     try {
       answer = await this.#inThread(planted, (thread) => play(thread, order));
@@ -217,8 +218,7 @@ export class Hunter {
     if (check === '') return { outcome: null, involved };
     if (group.length > 1) return { outcome: { check, shrunk: null }, involved };
     if (!(await this.#holdsWithoutBugs(order))) return this.#try(group, run, limits);
-    const mayShrink =
-      shrinkSeconds !== null && WORLDS.get(run.part)?.kind === 'storm' && entered.length + planted.length > 0;
+    const mayShrink = shrinkSeconds !== null && WORLDS.get(run.part)?.kind === 'storm' && check !== 'hang';
     const small = mayShrink
       ? await this.#inThread(planted, (thread) => play(thread, { ...order, shrinkSeconds }))
       : null;
@@ -237,17 +237,14 @@ export class Hunter {
     return false;
   }
 
-  /** Lends an idle thread, or a new one. Without planted bugs it runs the program with switches. */
+  /** Lends an idle thread, or a new one, whose program has these bugs compiled in. */
   async #inThread<T>(mutants: readonly Mutant[], work: (thread: HuntThread) => Promise<T>): Promise<T> {
     const planted = mutants.map(({ name }) => name).join();
-    const change = (file: string, text: string): string => inFile(mutants, file).reduce(plantIn, text);
     const at = this.#idle.findLastIndex((idle) => idle.planted === planted);
     const thread =
       at >= 0
         ? this.#idle.splice(at, 1)[0].thread
-        : new HuntThread(
-            await (planted === '' ? this.#program() : bundle(WORKER, { filter: filterOf(mutants), change })),
-          );
+        : new HuntThread(await (planted === '' ? this.#program() : bundle(WORKER, this.#switching(mutants))));
     try {
       return await work(thread);
     } finally {
@@ -288,6 +285,9 @@ function* runsOf({ parts }: HuntLimits): Generator<Run> {
 
 /** The last is tried first. The bugs that the failing run has not entered stay together, since it has ended early. */
 function halvesOf(group: readonly Suspect[], involved: readonly Suspect[]): Suspect[][] {
+  // Each other set of bugs without switches would need a new program.
+  const { planted, switched } = Object.groupBy(group, ({ bug }) => (bug === null ? 'planted' : 'switched'));
+  if (planted && switched) return [planted, switched];
   const [suspects, others] =
     involved.length === 0 ? [group, []] : [involved, group.filter((one) => !involved.includes(one))];
   const half = suspects.length >> 1;

@@ -117,7 +117,7 @@ function hitsOf(set: VectorSet, query: Vector, args: Arguments): { row: Expected
   const { metric } = set.settings;
   const hits = [...set.elements].flatMap(([name, { vector, attributes }]) => {
     // A search index's documents may have a text or an array there, which counts as 0.
-    const n = /"n":(\d|(?=["[]))/.exec(attributes)?.[1];
+    const n = /"n":(-?\d[\d.e+-]*|(?=["[]))/.exec(attributes)?.[1];
     if (args.has('filter') && (n === undefined || !FILTERS[args.one('filter')](Number(n)))) return [];
     const score = scoreOf(metric, query, vector);
     const row: Expected[] = args.has('WITHSCORES') ? [name, about(score)] : [name];
