@@ -11,9 +11,10 @@ import { bundle, planting, readSource, type SourceChange } from '../../cli/compi
 import { processorMs } from '../../cli/processor_time.ts';
 import { SCENES_FOLDER } from '../explore/scene_files.ts';
 import { plantIn } from '../model_check/planting.ts';
+import { seedMsOf } from '../seeds/shares.ts';
 import { WORLDS } from '../seeds/worlds.ts';
 import { keptParts, plainSeeds, type Run, runsOfParts } from './hunt_parts.ts';
-import { HuntThread, ThreadFailure } from './hunt_thread.ts';
+import { HANG_MS, HuntThread, ThreadFailure } from './hunt_thread.ts';
 import type { HuntAnswer, HuntOrder, Shrunk } from './hunt_worker.ts';
 import type { Mutant } from './mutant.ts';
 import { hiddenMutants, insertBugSwitches, switchGlobals } from './switches.ts';
@@ -21,6 +22,9 @@ import { hiddenMutants, insertBugSwitches, switchGlobals } from './switches.ts';
 const WORKER = `${SCENES_FOLDER}/workers/hunt.ts`;
 /** Each set of bugs without switches needs a program and a thread of its own. Only so many wait for reuse. */
 const PLANTED_THREADS_MAX = 8;
+/** A bug that hangs does so in each half that has it. So a group gets less time: if it was only slow, it is just halved. */
+const GROUP_HANG_FACTOR = 6;
+const COLD_START_MS = 1000;
 
 export interface HuntLimits {
   readonly seeds: number;
@@ -205,7 +209,11 @@ export class Hunter {
     const order: HuntOrder = { ...run, stormMs, bugs, shrinkSeconds: null };
     let answer: HuntAnswer;
     try {
-      answer = await this.#inThread(planted, (thread) => play(thread, order));
+      const hangMs =
+        group.length > 1 && WORLDS.has(run.part)
+          ? GROUP_HANG_FACTOR * (COLD_START_MS + seedMsOf(run.part))
+          : HANG_MS;
+      answer = await this.#inThread(planted, (thread) => play(thread, order, Math.min(hangMs, HANG_MS)));
     } catch (error) {
       const why = `the mutant ${group[0].mutant.name} does not run: ${toError(error).message}`;
       return { outcome: new MutantDoesNotRun(why, { cause: error }), involved: group };
@@ -297,9 +305,9 @@ function halvesOf(group: readonly Suspect[], involved: readonly Suspect[]): Susp
 }
 
 /** A hang or a lack of memory is reported like a failed check. */
-async function play(thread: HuntThread, order: HuntOrder): Promise<HuntAnswer> {
+async function play(thread: HuntThread, order: HuntOrder, hangMs = HANG_MS): Promise<HuntAnswer> {
   try {
-    return await thread.run(order);
+    return await thread.run(order, hangMs);
   } catch (error) {
     if (!(error instanceof ThreadFailure)) throw error;
     return { check: error.message, shrunk: null, entered: [], enteredAtLoad: [] };

@@ -35,7 +35,7 @@ export function drawSetup(random: SimRandom, speed: Speed): Setup {
     ...(!isFast && nodes < 5 && random.chance(120) && { spares: random.between(1, 2) }),
     ...(random.chance(450) && { splits: [...splits] }),
     ...(random.chance(300) && { events: random.pick(EVENT_FLAGS) }),
-    ...(random.chance(50) && { revision: OLDEST_PEER_REVISION }),
+    ...(random.chance(120) && { revision: OLDEST_PEER_REVISION }),
     ...(settings.length > 0 && { settings }),
     ...(tiny.length > 0 && { tiny }),
     ...(maybes.length > 0 && { maybes: Object.fromEntries(maybes) }),

@@ -26,7 +26,7 @@ const STRING_OR_SPACE = new RegExp(`(${STRING})|\\s+`, 'g');
 const STEP = new RegExp(`\\[(\\d+|${STRING})\\]|\\.([^.[]+)`, 'gy');
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i;
 
-const NAMES = ['a', 'b', 'c', 'a.b', '$', 'é'];
+const NAMES = ['a', 'b', 'c', 'a.b', '$', 'é', 'a"b'];
 const NUMBERS = ['1', '1', '-3', '0.1', '2.50', '1e2', '-0', '9007199254740993', '1.7e308'];
 const SCALARS = ['true', 'null', '""', '"a \\"b\\", \\u00e9\\n]"', encode('"é😀"')];
 
@@ -215,7 +215,7 @@ function drawContainer(draws: Draws, depth: number): string {
   const values = Array.from({ length: random.below(5) }, () => drawValue(draws, depth));
   const join = (items: readonly string[]): string => space + items.join(`${space},${space}`) + space;
   if (random.chance(350)) return `[${join(values)}]${space}`;
-  return `${space}{${join(values.map((value) => `"${encode(random.pick(NAMES))}"${space}:${space}${value}`))}}`;
+  return `${space}{${join(values.map((value) => `${encode(JSON.stringify(random.pick(NAMES)))}${space}:${space}${value}`))}}`;
 }
 
 /** Mostly the path of a part that exists, or of one that JSET can add. */

@@ -119,7 +119,9 @@ export class StandbyProbe {
 
 /** In the calm: what the node does with a read, whether it is ready, and its ROLE. */
 export function statusOf(world: WorldState, host: string, node: StandbyMachine['node']): string {
-  const [read, role] = askNow(world, host, READ, ['ROLE']);
+  const [read, role, hello] = askNow(world, host, READ, ['ROLE'], ['HELLO']);
+  if (Array.isArray(role) && Array.isArray(hello) && (role[0] === 'master') !== hello.includes('master'))
+    world.fail('status', `${host} answers ROLE with ${role[0]}, but HELLO with ${describe(hello)}`);
   const words = Array.isArray(role) ? [role[0], ...role.slice(3, 4)] : [describe(role ?? null)];
   return [
     isDone(read) ? 'serves' : 'refuses',
