@@ -59,6 +59,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
     driver-wait-outside-its-lane`,
   'embedded-trial': `
     buffered-stays-in-the-process expired-counts-for-the-limit seek-leaves-the-range snapshot-expires-by-now`,
+  exports: `
+    export-drops-its-last-strings export-mixes-databases`,
   'install-trial': `
     applied-while-installing chunk-border-twice feed-passes-over-a-snapshot snapshot-not-synced
     snapshot-replaced-before-its-entry snapshot-replaced-too-early`,
@@ -163,6 +165,10 @@ export const FINDERS: Readonly<Record<string, string>> = {
     value-versions-all-kept view-kept`,
   'table-repair': `
     failed-entry-skipped mended-as-of-another-entry writes-behind-a-refused-one`,
+  targets: `
+    file-target-confirms-unsynced file-target-keeps-zeros kafka-target-compacts-members kafka-target-counts-batches
+    kafka-target-skips-a-large-batch redis-target-repeats-a-multi redis-target-shows-halves
+    redis-target-watches-no-mark`,
   'time-trial': `
     carried-out-where-answered condition-ignored deleted-only-where-asked drop-forgotten-with-restart
     erase-clears-all-expiries expired-is-there expiry-by-own-clock feed-from-before-the-start
