@@ -74,7 +74,8 @@ export async function generatedCommand(options: GeneratedOptions): Promise<numbe
       ? `${JSON.stringify(judged, null, 2)}\n`
       : `\n${formatScoreboard(judged, mutants.length - hunted.length)}`,
   );
-  return judged.every(({ verdict }) => verdict.killedBy !== null) ? 0 : 1;
+  for (const failed of hunter.failedRuns) process.stderr.write(`FAILED: ${failed}\n`);
+  return judged.every(({ verdict }) => verdict.killedBy !== null) && hunter.failedRuns.size === 0 ? 0 : 1;
 }
 
 async function choose(choice: GeneratedOptions['choice']): Promise<readonly GeneratedMutant[]> {

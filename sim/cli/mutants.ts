@@ -168,10 +168,12 @@ async function huntKnownFirst(
     part === null ? [] : compatibleSets(all).map((own) => ({ part, own })),
   );
   // Each job counts the time of the whole process.
-  const ofJob = { ...limits, jobs: 1, seconds: limits.seconds * Math.min(limits.jobs, known.length) };
+  const jobs = Math.min(limits.jobs, known.length);
+  const ofJob = { ...limits, jobs: 1, seconds: limits.seconds * jobs };
   await runInParallel(known, limits.jobs, ({ part, own }) =>
     hunter.huntTogether(own, { ...ofJob, parts: [part] }, (mutant, end) => {
-      if (end instanceof MutantDoesNotRun || end.found) onEnd(end);
+      if (end instanceof MutantDoesNotRun) onEnd(end);
+      else if (end.found) onEnd({ ...end, seconds: end.seconds / jobs });
       else missed.push(mutant);
     }),
   );

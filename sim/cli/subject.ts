@@ -177,7 +177,10 @@ function shortSubject(flags: string): Subject<ShortScenario> {
         options,
         (world) => playShortScenario(scenario, world).result,
       );
-      return { ...run, history: () => formatHistory([]) };
+      const history = (): never => {
+        throw new UsageError('a short scenario has no history: use a storm, such as --seed 7/general');
+      };
+      return { ...run, history };
     },
     scenarioOf: () => Promise.reject(new UsageError('a short scenario has no seed')),
     shrink: shrinkShortScenario,

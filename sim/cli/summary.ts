@@ -87,7 +87,7 @@ function timeLines({ times = {}, medianSeconds }: CampaignSummary): string[] {
     `  a seed took ${medianSeconds.toFixed(2)} s of processor time at the median. The shares of that time:`,
     ...all.map(([name, { seeds, seconds }]) => {
       const due = SHARES.get(name);
-      return `    ${name.padEnd(width)}  ${percent(seconds / total)} in ${counted(seeds, 'seed')}${due === undefined ? '' : `, for ${percent(due).trim()} of the code`}`;
+      return `    ${name.padEnd(width)}  ${percent(seconds / total)} in ${counted(seeds, 'seed')}${due === undefined ? '' : `, of ${percent(due).trim()} planned`}`;
     }),
   ];
 }

@@ -209,6 +209,7 @@ export class Memtables implements ByHandle {
 
   /** Call when a repair has changed the tables' contents. */
   onRepaired(): void {
+    this.#isSpareLatest = false;
     this.#residents.invalidate();
     this.#forgetEmpty();
   }

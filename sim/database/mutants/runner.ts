@@ -42,7 +42,7 @@ export interface Hunt {
   readonly found: boolean;
   /** The last seed that ran. */
   readonly seeds: number;
-  /** As the limit counts them. */
+  /** Those of the runs before the last, as the limit counts them. */
   readonly seconds: number;
   /** The check that failed, and the part in which it did. */
   readonly check: string;
@@ -174,6 +174,7 @@ export class Hunter {
     onFound: (suspect: Suspect, outcome: Outcome) => void,
   ): Promise<number> {
     const groups = [[...left]];
+    const beganMs = processorMs();
     let firstMs: number | undefined;
     let heldMs: number | undefined;
     try {
@@ -191,7 +192,7 @@ export class Hunter {
       if (!(error instanceof FalseAlarm)) throw error;
       this.failedRuns.add(error.message);
     }
-    return heldMs ?? firstMs ?? 0;
+    return heldMs ?? firstMs ?? processorMs() - beganMs;
   }
 
   /**
@@ -202,6 +203,7 @@ export class Hunter {
     group: readonly Suspect[],
     run: Run,
     limits: HuntLimits,
+    attempt: 'first' | 'repeat' = 'first',
   ): Promise<{ outcome: Outcome | null; involved: readonly Suspect[] }> {
     const { stormMs, shrinkSeconds } = limits;
     const bugs = group.flatMap(({ bug }) => bug ?? []);
@@ -225,7 +227,11 @@ export class Hunter {
       for (const suspect of group) if (enteredAtLoad.includes(suspect.bug ?? 0)) suspect.bug = null;
     if (check === '') return { outcome: null, involved };
     if (group.length > 1) return { outcome: { check, shrunk: null }, involved };
-    if (!(await this.#holdsWithoutBugs(order))) return this.#try(group, run, limits);
+    // An earlier bug may have left the thread in a bad state, so a doubtful failure must come again in a new one.
+    if (attempt === 'first' && (!(await this.#holdsWithoutBugs(order)) || planted.length > 0)) {
+      await this.#inThread(planted, async (thread) => thread.end());
+      return this.#try(group, run, limits, 'repeat');
+    }
     const mayShrink = shrinkSeconds !== null && WORLDS.get(run.part)?.kind === 'storm' && check !== 'hang';
     const small = mayShrink
       ? await this.#inThread(planted, (thread) => play(thread, { ...order, shrinkSeconds }))

@@ -7,8 +7,8 @@ import { Trace } from '../../env/trace.ts';
 import type { Trial, TrialOptions } from '../trials/trial.ts';
 import type { RunOptions, RunResult } from '../world/result.ts';
 import { runSeed } from '../world/run.ts';
-import { drawWorld, runsOf } from './shares.ts';
-import { type SmallWorld, WORLDS } from './worlds.ts';
+import { drawWorld } from './shares.ts';
+import { runsOf, type SmallWorld, WORLDS } from './worlds.ts';
 
 export interface NamedSeed {
   /** It ends in the world's name, so it keeps that world when the shares change. */
@@ -50,6 +50,7 @@ function playTrial(seed: string, name: string, run: Trial['run'], { skipsShrinki
   let operations = 0;
   const onChecked = (commands: number): void => {
     operations += commands;
+    trace.event('checked', commands);
   };
   const [marks, trace] = [new Set<string>(), new Trace()];
   const mark = (reached: string): void => void marks.add(reached);

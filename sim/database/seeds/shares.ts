@@ -6,6 +6,7 @@
 import { SimRandom } from '../../env/random.ts';
 import { FEATURES } from './features.ts';
 import weights from './weights.json' with { type: 'json' };
+import { runsOf } from './worlds.ts';
 
 export interface Weights {
   readonly features: Readonly<Record<string, { readonly lines: number; readonly newLines: number }>>;
@@ -16,8 +17,6 @@ export interface Weights {
 export const WEIGHTS: Weights = weights;
 
 const NEW_LINE_BONUS = 2;
-/** A trial is repeated until its seed takes about this long. */
-const TRIAL_MS = 300;
 /** For a world that has not been weighed yet. */
 const USUAL_MS = 500;
 const DRAWN_MAX = 2 ** 30;
@@ -55,11 +54,6 @@ export function drawWorld(seed: string): Drawn {
     if (left < 0) return drawn;
   }
   throw new Error('the chances of the worlds add up to less than 1');
-}
-
-/** How often a seed runs its world. */
-export function runsOf(world: string): number {
-  return world.endsWith('-trial') ? Math.max(1, Math.round(TRIAL_MS / msOf(world))) : 1;
 }
 
 export function seedMsOf(world: string): number {

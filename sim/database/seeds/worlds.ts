@@ -63,3 +63,23 @@ export const WORLDS: ReadonlyMap<string, SmallWorld> = new Map<string, SmallWorl
   ),
   ...TRIALS.map(({ name, run }) => [name.replaceAll(' ', '-'), { kind: 'trial', run }] as const),
 ]);
+
+/** A seed repeats a cheap trial, until it takes about as long as the others. A saved seed relies on these numbers. */
+const RUNS: Readonly<Record<string, number>> = {
+  'steady-time-trial': 20_000,
+  'log-trial': 3,
+  'vote-trial': 7,
+  'directory-trial': 17,
+  'store-trial': 2,
+  'repair-trial': 6,
+  'damage-trial': 7,
+  'install-trial': 2,
+  'reads-trial': 167,
+  'copy-trial': 4,
+  'embedded-trial': 3,
+  'dial-trial': 39,
+};
+
+export function runsOf(world: string): number {
+  return RUNS[world] ?? 1;
+}
