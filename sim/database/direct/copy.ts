@@ -12,6 +12,7 @@ import {
   unpackRecord,
 } from '../../../src/protocol/export_frames.ts';
 import type { Words as AnyWords } from '../../../src/protocol/kind_exchange.ts';
+import { SMALL_MEMBERS_MAX } from '../model/commands/members.ts';
 import { stringOf } from '../model/commands/payloads.ts';
 import type { Stream } from '../model/commands/stream_content.ts';
 import { type Draft, nameOf, type Stored, type Type, type Value } from '../model/database.ts';
@@ -34,6 +35,8 @@ const DEFAULT_RETENTION = 100;
 const EXPORT_PARTS = 16;
 
 export class Copy {
+  /** A large hash is copied in the order of its fields' names. As in Redis, it does not regain its order when it shrinks. */
+  #hasUnorderedHash = false;
   /** How many replies were compared with the model. */
   checked = 0;
   readonly #subject: Subject;
@@ -73,7 +76,9 @@ export class Copy {
     const difference = differenceAt(rebuilt, asCopied(stored, rebuilt), draft.moment.nowMs(key), 'corrected');
     if (difference !== null) throw new Error(`a copy of ${key} has ${difference}`);
     draft.changes.set(nameOf(database, key), stored);
-    for (const action of ONLY_PARTS.has(stored.type) ? [] : dumpOf(stored)) {
+    if (stored.type === 'hash' && stored.content.size > SMALL_MEMBERS_MAX) this.#hasUnorderedHash = true;
+    const hasOnlyParts = ONLY_PARTS.has(stored.type) || (stored.type === 'hash' && this.#hasUnorderedHash);
+    for (const action of hasOnlyParts ? [] : dumpOf(stored)) {
       const [reply, answer] = [this.#ask(database, action), execute({ database, action }, draft, 'one')];
       if (!matches(answer, reply))
         throw new Error(
