@@ -38,7 +38,7 @@ export interface Outcome {
   readonly isWrite: boolean;
 }
 
-/** What is left to do after the last command of a request is parsed. */
+/** A parsed request that the host must execute, and the function that turns its result into the reply. */
 interface Call {
   readonly request: Asked;
   readonly replyTo: (result: Result) => Answer;

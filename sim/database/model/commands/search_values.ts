@@ -56,7 +56,7 @@ export function isCaseless(value: Value): boolean {
   return value instanceof Caseless || (value instanceof Whole && isCaseless(value.first));
 }
 
-/** What is sorted. */
+/** The sort key of a value. Text that ignores letter case is folded. */
 export function compared(value: Value): Plain {
   if (value instanceof Loose && value.rank !== undefined) return compared(value.rank);
   const own = plain(value);
