@@ -4,12 +4,14 @@
  *
  * Contents are `SimFile`s, which lose or tear unsynced sectors. Names change through a journal: a power loss keeps the changes
  * up to some point, and undoes the rest. Only the sync of a directory commits its changes, and with them all earlier ones.
- * Modes, owners and times are durable at once.
+ * Modes, owners and times are durable at once. Only the contents that a process has written take space.
  *
  * `SimDisk` does not fit here, since it has no links, no attributes and no real files below it.
  */
 import fs from 'node:fs';
 import { isAbsolute, join, parse, sep } from 'node:path';
+import type { DiskSpace } from '../../src/io/disk.ts';
+import type { Seen } from '../env/disk/armed.ts';
 import { drawCrashShape } from '../env/disk/crash_model.ts';
 import { SimFile } from '../env/disk/file.ts';
 import type { SimRandom } from '../env/random.ts';
@@ -66,6 +68,7 @@ export class DiskError extends Error {
 const HIDDEN = /^\/(proc|sys|dev(?!\/null$|\/shm(\/|$)))\//;
 const SEPARATOR = sep === '/' ? '/' : /[/\\]/;
 const LINKS_MAX = 40;
+const TOTAL_BYTES = 64 * 2 ** 30;
 
 export class OverlayDisk {
   readonly #random: SimRandom;
@@ -75,6 +78,10 @@ export class OverlayDisk {
   #journal: Entry[][] = [];
   readonly #unsynced = new Set<SimFile>();
   #inodes = 0;
+  /** The used bytes at which `fill` has made the disk full, or null. */
+  #fullAtBytes: number | null = null;
+  /** Set while the next sync is to fail. */
+  #failingSync: Seen | null = null;
 
   constructor(random: SimRandom) {
     this.#random = random;
@@ -144,22 +151,60 @@ export class OverlayDisk {
       const bytes = unwatched(() => fs.readFileSync(real));
       inode.content = new SimFile(++this.#inodes);
       inode.content.write(0, bytes);
-      this.sync(inode);
+      inode.content.land(inode.content.startSync());
     }
     const content = inode.content as SimFile;
     this.#unsynced.add(content);
     return content;
   }
 
+  /** @throws DiskError `EIO` after `failSync` */
   sync(inode: Inode): void {
     const { content } = inode;
+    const seen = this.#failingSync;
+    this.#failingSync = null;
+    if (seen !== null) {
+      content?.failSync(content.startSync(), seen === 'at-crash' ? 'ghosts' : 'reverted');
+      throw new DiskError('EIO');
+    }
     if (content !== null) {
       content.land(content.startSync());
-      this.#unsynced.delete(content);
+      if (!content.isUnsynced) this.#unsynced.delete(content);
       return;
     }
     const last = this.#journal.findLastIndex((change) => change.some(({ directory }) => directory === inode));
     this.#journal.splice(0, last + 1);
+  }
+
+  /** What `statfs` says. */
+  space(): DiskSpace {
+    const freeBytes = Math.max(0, (this.#fullAtBytes ?? TOTAL_BYTES) - this.#usedBytes());
+    return { freeBytes, totalBytes: TOTAL_BYTES };
+  }
+
+  /** The size to which the file can grow. */
+  sizeMaxOf(content: SimFile): number {
+    return this.#fullAtBytes === null ? TOTAL_BYTES : content.size + this.space().freeBytes;
+  }
+
+  /** Leaves only `leftBytes` of free space, until `restoreSpace`. */
+  fill(leftBytes: number): void {
+    this.#fullAtBytes = this.#usedBytes() + leftBytes;
+  }
+
+  restoreSpace(): void {
+    this.#fullAtBytes = null;
+  }
+
+  /** Makes the next sync fail with EIO. What it covered of a file is lost, even if a later sync succeeds. */
+  failSync({ seen }: { readonly seen: Seen }): void {
+    this.#failingSync = seen;
+  }
+
+  /** Ends `fill` and `failSync`. What a failed sync has lost stays lost. */
+  heal(): void {
+    this.restoreSpace();
+    this.#failingSync = null;
   }
 
   /** Returns false if everything was synced. */
@@ -175,6 +220,17 @@ export class OverlayDisk {
     this.#journal = [];
     this.#unsynced.clear();
     return true;
+  }
+
+  #usedBytes(): number {
+    let bytes = 0;
+    // The loop also visits what it adds, and a file with several names once.
+    const named = new Set([this.#top]);
+    for (const { content, entries } of named) {
+      bytes += content?.size ?? 0;
+      for (const inode of entries.values()) if (inode !== null) named.add(inode);
+    }
+    return bytes;
   }
 }
 

@@ -45,6 +45,7 @@ export class Processes {
   #hasStarted = false;
   readonly #parts: ProcessParts;
   readonly #lives = new Map<Host, Life>();
+  readonly #pids = new Map<Host, Set<number>>();
   /** The event loops on which the lab's own functions run `fetch`. */
   readonly #labLoops = new Set<EventLoop>();
 
@@ -105,6 +106,7 @@ export class Processes {
         ...settings.env,
       },
       disk: hosts.diskOf(host),
+      pids: this.#pids.getOrInsert(host, new Set()),
       takenPorts: lab.proxy ? [PROXY_PORT] : [],
     };
     const program = new Program(environment, hosts.names, sources, launch, {

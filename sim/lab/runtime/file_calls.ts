@@ -17,6 +17,7 @@ import {
   pathOf,
   positionOf,
   rangeOf,
+  statfsOf,
   statsOf,
   timeMsOf,
   viewOf,
@@ -109,7 +110,7 @@ function wholeFileCalls(
       const options = optionsOf(given);
       const bytes = bytesOf(data, options.encoding);
       using(file, { flag: options.flag || flag, mode: options.mode }, (fd) => {
-        calls.write(fd, bytes);
+        attempt('write', [], () => system.writeAll(fd, bytes));
         if (options.flush) calls.fsync(fd);
       });
     };
@@ -127,9 +128,15 @@ function wholeFileCalls(
       if (inode.kind === 'directory') throw new DiskError('EISDIR');
       const bytes = using(from, {}, readRest);
       const fd = system.open(to, flagsOf(Number(mode) & fs.constants.COPYFILE_EXCL ? 'wx' : 'w'), 0);
-      system.write(fd, bytes, null);
-      system.setMode(system.inodeOf(fd), statsOf(inode).mode);
-      system.close(fd);
+      try {
+        system.setMode(system.inodeOf(fd), statsOf(inode).mode);
+        system.writeAll(fd, bytes);
+      } catch (error) {
+        system.unlink(to);
+        throw error;
+      } finally {
+        system.close(fd);
+      }
     }),
   };
 }
@@ -166,6 +173,7 @@ function attributeCalls(system: FileSystem): Record<string, Callback> {
     ...forms('utimes', (inode, atime, mtime) =>
       system.setAttributes(inode, { atimeMs: timeMsOf(atime), mtimeMs: timeMsOf(mtime) }),
     ),
+    statfs: onPath('statfs', (path, options) => statfsOf(system.space(path), optionsOf(options))),
     access: onPath('access', (path, mode) => {
       const { inode } = system.find(path);
       if (Number(mode) & fs.constants.X_OK && !(statsOf(inode).mode & 0o111)) throw new DiskError('EACCES');

@@ -5,6 +5,7 @@
 import fs from 'node:fs';
 import { devNull } from 'node:os';
 import { sep } from 'node:path';
+import type { DiskSpace } from '../../../src/io/disk.ts';
 import { unwatched } from '../guard.ts';
 import {
   type Attributes,
@@ -117,6 +118,7 @@ export class FileSystem {
     return count;
   }
 
+  /** Returns how many bytes have fitted on the disk, which is at least one. */
   write(fd: number, bytes: Uint8Array, position: number | null): number {
     const file = this.#file(fd);
     if (!isForWriting(file.flags)) throw new DiskError('EBADF');
@@ -125,11 +127,19 @@ export class FileSystem {
     const content = this.#edit(file.inode);
     const start = file.flags & O_APPEND ? content.size : (position ?? file.position);
     if (start + bytes.length > FILE_BYTES_MAX) throw new DiskError('EFBIG');
+    const count = Math.min(bytes.length, this.#disk.sizeMaxOf(content) - start);
+    if (count <= 0) throw new DiskError('ENOSPC');
     if (start > content.size) content.truncate(start);
-    content.write(start, bytes);
-    if (position === null) file.position = start + bytes.length;
+    content.write(start, bytes.subarray(0, count));
+    if (position === null) file.position = start + count;
     if (file.flags & (O_SYNC | O_DSYNC)) this.sync(file.inode);
-    return bytes.length;
+    return count;
+  }
+
+  /** Writes at the descriptor's position, until all is written or the disk is full. */
+  writeAll(fd: number, bytes: Uint8Array): void {
+    let count = this.write(fd, bytes, null);
+    while (count < bytes.length) count += this.write(fd, bytes.subarray(count), null);
   }
 
   truncate(fd: number, size: number): void {
@@ -141,6 +151,11 @@ export class FileSystem {
 
   sync(inode: Inode): void {
     if (this.#loop.isAlive) this.#disk.sync(inode);
+  }
+
+  space(path: string): DiskSpace {
+    this.find(path);
+    return this.#disk.space();
   }
 
   makeDirectory(path: string, mode: number): void {

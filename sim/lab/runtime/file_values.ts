@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { getSystemErrorMap, inspect } from 'node:util';
+import type { DiskSpace } from '../../../src/io/disk.ts';
 import { unwatched } from '../guard.ts';
 import { DiskError, type Inode } from '../overlay_disk.ts';
 
@@ -39,6 +40,7 @@ const FLAGS: Readonly<Record<string, number>> = {
 /** The numbers of libuv. */
 const ENTRY_TYPES = { other: 0, file: 1, directory: 2, link: 3 };
 const BLOCK_BYTES = 4096;
+const EXT4 = 0xef53;
 
 export function invalid(name: string, value: unknown, code = 'ERR_INVALID_ARG_TYPE'): Error {
   const Class = code === 'ERR_OUT_OF_RANGE' ? RangeError : TypeError;
@@ -147,6 +149,13 @@ export function statsOf(inode: Inode, { bigint = false }: FileOptions = {}): fs.
     if (bigint) set(name.replace('Ms', 'Ns'), BigInt(Math.round(value * 1000)) * 1000n);
   }
   return stats;
+}
+
+export function statfsOf({ freeBytes, totalBytes }: DiskSpace, { bigint = false }: FileOptions): object {
+  const [free, all] = [freeBytes, totalBytes].map((bytes) => Math.floor(bytes / BLOCK_BYTES));
+  const sizes = { type: EXT4, bsize: BLOCK_BYTES, frsize: BLOCK_BYTES };
+  const numbers = { ...sizes, blocks: all, bfree: free, bavail: free, files: all, ffree: all };
+  return Object.fromEntries(Object.entries(numbers).map(([name, n]) => [name, bigint ? BigInt(n) : n]));
 }
 
 /** Runs a system call, and turns its `DiskError` into Node's error. */

@@ -6,7 +6,7 @@ import type { EventLoop } from './event_loop.ts';
 import { fileCalls } from './file_calls.ts';
 import { dirOf, FileHandle, type Files, isIterable, promised } from './file_handle.ts';
 import { FileSystem } from './file_system.ts';
-import { type OpenFile, optionsOf } from './file_values.ts';
+import { attempt, type OpenFile, optionsOf } from './file_values.ts';
 import {
   type Callback,
   callbackOf,
@@ -96,23 +96,28 @@ function callbackForms(loop: EventLoop, system: FileSystem, calls: Files): Files
       );
     later[name] = Object.assign(transfer, { [promisify.custom]: withResults });
   }
-  const { close, fsync } = later;
-  const slowSync: Callback = (fd, given) => {
-    const done = callbackOf(given);
-    if (!system.isOnDisk(fd)) return fsync(fd, done);
-    const inode = system.inodeOf(fd);
-    const timer = loop.after(SYNC_MS, () => {
-      loop.release(timer);
-      system.sync(inode);
-      done(null);
-    });
-    return loop.hold(timer);
-  };
+  const { close } = later;
+  const slowSync =
+    (name: string): Callback =>
+    (fd, given) => {
+      const done = callbackOf(given);
+      if (!system.isOnDisk(fd)) return later[name](fd, done);
+      const inode = system.inodeOf(fd);
+      const timer = loop.after(SYNC_MS, () => {
+        loop.release(timer);
+        try {
+          attempt(name, [], () => system.sync(inode));
+        } catch (error) {
+          return done(error);
+        }
+        return done(null);
+      });
+      return loop.hold(timer);
+    };
   return {
     ...later,
     close: (fd, done = (): void => {}) => close(fd, done),
-    fsync: slowSync,
-    fdatasync: slowSync,
+    ...fieldsFrom(['fsync', 'fdatasync'], slowSync),
   };
 }
 

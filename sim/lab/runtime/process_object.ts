@@ -4,7 +4,7 @@ import { EventEmitter } from 'node:events';
 import { Readable, Writable } from 'node:stream';
 import type { OverlayDisk } from '../overlay_disk.ts';
 import type { EventLoop } from './event_loop.ts';
-import { type Callback, callbackOf, defineLazily, fieldsFrom, refusals } from './overlay.ts';
+import { type Callback, callbackOf, defineLazily, fieldsFrom, refusals, systemError } from './overlay.ts';
 import type { ThreadStart } from './thread_start.ts';
 import { hrtimeOf } from './time.ts';
 
@@ -29,6 +29,8 @@ export interface Launch {
   /** The ports of other programs on the host. */
   readonly takenPorts: readonly number[];
   readonly disk: OverlayDisk;
+  /** The ids that processes have had on the host. None repeats, or a dead process's lock file would seem held. */
+  readonly pids: Set<number>;
 }
 
 export interface ProcessCalls {
@@ -58,6 +60,7 @@ const SHARED = [
   'version',
   'versions',
 ];
+const PARENT_PID = 1;
 export const MEMORY_BYTES = 64 * 1024 * 1024;
 
 export function processOf(
@@ -66,7 +69,8 @@ export function processOf(
   { print, exit, signal }: ProcessCalls,
 ): ProcessObject {
   const startMs = loop.read('monotonicMs');
-  const pid = loop.environment.random.between(100, 32_767);
+  const drawnPid = loop.environment.random.between(100, 32_767);
+  const pid = launch.thread?.inherited.pid ?? takePid(launch.pids, drawnPid);
   const env = new Proxy(
     { ...launch.env },
     { set: (all, name, value) => Reflect.set(all, name, String(value)) },
@@ -79,7 +83,7 @@ export function processOf(
     [Symbol.toStringTag]: 'process',
     title: 'node',
     pid,
-    ppid: 1,
+    ppid: PARENT_PID,
     env,
     argv: [process.execPath, launch.file, ...launch.args],
     execArgv: [],
@@ -101,8 +105,10 @@ export function processOf(
       process.nextTick(() => loop.isAlive && task(...args));
     },
     kill(target: number, name: string | number = 'SIGTERM'): true {
-      if (target !== pid) loop.refuse('process.kill for another process');
-      if (name !== 0) signal(String(name));
+      if (name === 0) {
+        if (target !== pid && target !== PARENT_PID) throw systemError('kill', 'ESRCH');
+      } else if (target === pid) signal(String(name));
+      else loop.refuse('process.kill for another process');
       return true;
     },
     emitWarning(warning: string | Error, type: string | { type?: string } = {}): void {
@@ -114,6 +120,13 @@ export function processOf(
   });
   defineLazily(own, 'stdin', () => Readable.from([]));
   return Object.assign(own, launch.thread?.inherited);
+}
+
+function takePid(taken: Set<number>, from: number): number {
+  let pid = from;
+  while (taken.has(pid)) pid++;
+  taken.add(pid);
+  return pid;
 }
 
 function outputStream(fd: number, take: (bytes: Uint8Array) => void): Writable {

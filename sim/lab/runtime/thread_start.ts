@@ -20,5 +20,5 @@ export interface ThreadStart {
   readonly workerData: Parcel;
   readonly environmentData: ReadonlyMap<unknown, unknown>;
   /** Replaces these fields of its `process`. */
-  readonly inherited: object;
+  readonly inherited: { readonly pid: number; readonly env?: object };
 }

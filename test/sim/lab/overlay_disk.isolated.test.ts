@@ -3,6 +3,7 @@ import { dirname } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { drawScenario, encodeScenario, parseScenario } from '../../../sim/lab/scenario.ts';
 import { settingsOf } from '../../../sim/lab/settings.ts';
+import { playedWithDisk } from './played_with_disk.ts';
 import { played, program, written } from './programs.ts';
 
 const LIVES = 60;
@@ -62,6 +63,47 @@ describe("a process's disk", () => {
     expect(stdout).toEqual(['a+,c false', 'a+,c false']);
     expect(readdirSync(dirname(file), { recursive: true })).toHaveLength(5);
     expect(readFileSync(`${dirname(file)}/data/a`, 'utf8')).toBe('a');
+  });
+
+  const FAULTY = `import fs from 'node:fs';
+    const ask = (fault) => new Promise((resolve) => console.log(fault) ?? setTimeout(resolve, 5));
+    const show = (call) => (async () => call())().then(console.log, (e) => console.log(e.code, e.errno < 0, e.syscall, e.message));`;
+
+  it('writes what fits when it is full, and then reports ENOSPC', async () => {
+    const app = program(`${FAULTY} const fd = fs.openSync('/a', 'w');
+      await ask('fill');
+      for (const call of [
+        () => fs.statfsSync('/').bavail,
+        () => fs.writeSync(fd, Buffer.alloc(5000)),
+        () => fs.writeSync(fd, 'more'),
+        () => fs.writeSync(fd, 'over', 0),
+        () => fs.promises.copyFile('/a', '/b'),
+        () => fs.rmSync('/a'),
+        () => fs.promises.writeFile('/c', Buffer.alloc(5000)),
+        () => ask('heal').then(() => fs.writeSync(fd, 'more')),
+      ]) await show(call);`);
+    const full = (call: string) => `ENOSPC true ${call} ENOSPC: no space left on device, ${call}`;
+    expect((await playedWithDisk(app, 4096)).stdout.join()).toBe(
+      `fill,1,4096,${full('write')},4,${full('copyfile')} '/a' -> '/b',undefined,${full('write')},heal,4`,
+    );
+  });
+
+  it('reports a failed sync as EIO, and loses its bytes although the next one succeeds', async () => {
+    const app = program(`${FAULTY}
+      if (fs.existsSync('/a')) console.log(fs.readFileSync('/a').includes('lost'));
+      else {
+        const file = await fs.promises.open('/a', 'w');
+        fs.fsyncSync(fs.openSync('/'));
+        await file.write('lost');
+        for (const sync of [() => file.datasync(), () => fs.fsyncSync(file.fd)]) await ask('failSync').then(() => show(sync));
+        await file.sync();
+        console.log(fs.readFileSync('/a', 'utf8'));
+        await ask('cutPower');
+      }`);
+    const failed = (call: string) => `failSync,EIO true ${call} EIO: i/o error, ${call}`;
+    expect((await playedWithDisk(app, 0)).stdout.join()).toBe(
+      `${failed('fdatasync')},${failed('fsync')},lost,cutPower,false`,
+    );
   });
 
   it('takes no write after the exit', async () => {

@@ -175,7 +175,7 @@ describe('what is not simulated', () => {
     ["require('child_process').execFileSync(process.execPath, ['-v'])", 'child_process.execFileSync'],
     ["new (require('worker_threads').BroadcastChannel)('a')", 'worker_threads.BroadcastChannel'],
     ["require('fs').watch(path)", 'fs.watch'],
-    ["require('fs/promises').statfs(path)", 'fs.promises.statfs'],
+    ["require('fs/promises').mkdtempDisposable(path)", 'fs.promises.mkdtempDisposable'],
     ["require('tls').connect(path)", 'net.connect to a Unix socket'],
     ["require('https').get({ socketPath: path })", 'net.connect to a Unix socket'],
     ["require('net').connect(path)", 'net.connect to a Unix socket'],

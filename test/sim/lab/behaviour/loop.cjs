@@ -130,6 +130,14 @@ module.exports = {
     process.on('unhandledRejection', ({ message }) => log('rejected', message));
     setTimeout(fail, 1, 'timer');
   },
+  'signal 0 tells whether a process exists'() {
+    log(process.kill(process.pid, 0), process.kill(process.ppid, 0));
+    try {
+      process.kill(2 ** 30, 0);
+    } catch ({ code, message }) {
+      log(code, message);
+    }
+  },
   'a handler takes SIGTERM'() {
     const timer = setInterval(() => {}, 1000);
     process.on('SIGTERM', (name) => clearInterval(timer) ?? log(name));
