@@ -9,6 +9,7 @@ import childProcess from 'node:child_process';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
+import { getCallSites } from 'node:util';
 import { placesIn } from './errors.ts';
 import type { Nondeterminism } from './lab.ts';
 
@@ -56,6 +57,13 @@ export function unwatched<Result>(work: () => Result): Result {
   } finally {
     unwatchedDepth--;
   }
+}
+
+/** `deflateSync` and the like only compute, but make the same resource as the forms that use the thread pool. */
+function isInSynchronousZlib(): boolean {
+  return getCallSites(STACK_FRAMES, { sourceMap: false }).some(
+    ({ functionName, scriptName }) => scriptName === 'node:zlib' && functionName === 'syncBufferWrapper',
+  );
 }
 
 function sources(): Source[] {
@@ -157,6 +165,7 @@ export class Guard {
     if (type === 'PROMISE' && ++this.#promises > PROMISES_MAX) this.#stopSpinning();
     const { asyncWrapProviders } = asyncHooks as unknown as { asyncWrapProviders: object };
     if (HARMLESS.has(type) || !(type in asyncWrapProviders || type in TIMERS)) return;
+    if (type === 'ZLIB' && isInSynchronousZlib()) return;
     const isTimer = type in TIMERS;
     if (
       !this.#report(

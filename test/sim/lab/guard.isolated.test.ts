@@ -1,5 +1,6 @@
 import crypto from 'node:crypto';
 import fs from 'node:fs';
+import zlib from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { type Lab, playLab } from '../../../sim/index.ts';
 import { counterLab } from './counter_lab.ts';
@@ -33,6 +34,7 @@ describe('the guard of determinism', () => {
     ],
     ['fs.statSync() uses real I/O', () => fs.statSync(FILE)],
     ['FSREQPROMISE uses real I/O', () => fs.promises.stat(FILE)],
+    ['ZLIB uses real I/O', () => zlib.gzip('', () => {})],
   ])('reports that %s, with the line of the call', async (message, use) => {
     const failure = await failureOf(use);
     expect(failure).toMatchObject({ check: 'determinism', message: expect.stringContaining(message) });
@@ -50,7 +52,12 @@ describe('the guard of determinism', () => {
   });
 
   it('allows what is deterministic or tolerated', async () => {
-    const harmless = () => [new Date(0), crypto.createHash('sha256').digest(), queueMicrotask(() => {})];
+    const harmless = () => [
+      new Date(0),
+      crypto.createHash('sha256').digest(),
+      zlib.gzipSync(''),
+      queueMicrotask(() => {}),
+    ];
     expect(await failureOf(harmless)).toBeNull();
     expect(await failureOf(() => new Date(), ['time'])).toBeNull();
     expect(await failureOf(() => Math.random(), ['time'])).not.toBeNull();
