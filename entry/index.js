@@ -13,5 +13,6 @@ export const {
   Node,
   OnceClient,
   open,
+  realSeams,
   verifyStore,
 } = await built('src/index.js');

@@ -131,11 +131,13 @@ export type {
   VectorWorkOptions,
 } from './embedded/vectors.ts';
 export type { Clock, Timer } from './io/clock.ts';
-export type { AppendFile, Disk, ReadFile } from './io/disk.ts';
+export type { AppendFile, Disk, DiskSpace, ReadFile } from './io/disk.ts';
 export type { LogFields, Logger, LogLevel } from './io/logger.ts';
 export type { Address, Connection, ConnectionHandler, Listener, Network } from './io/network.ts';
 export type { PageCacheStatistics } from './io/node/page_cache.ts';
+export { realSeams } from './io/node/real_seams.ts';
 export type { Random } from './io/random.ts';
+export type { Seams } from './io/seams.ts';
 export type { Secrets } from './io/secrets.ts';
 export type { MemberChange, MemberFields } from './protocol/kind_changes.ts';
 export { Node, type NodeOptions } from './server/node/node.ts';

@@ -20,7 +20,11 @@ function assertOutside(source: string, path: string): void {
   const within = realPathOf(source);
   const target = realPathOf(path);
   if (target !== within && !target.startsWith(within === sep ? sep : within + sep)) return;
-  throw new EnvelopeError(
+  throw insideError(source, path);
+}
+
+export function insideError(source: string, path: string): EnvelopeError {
+  return new EnvelopeError(
     'INVALID',
     `${path} lies in ${source}, which is copied: name a directory outside of it`,
   );

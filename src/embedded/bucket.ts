@@ -160,18 +160,18 @@ export class Bucket<K, V> extends Collections<K, V> {
   /** Iterates over keys and values in byte order of the keys. Later writes are not visible. See `Scan`. */
   entries(options: ScanOptions<K> = {}): Scan<K, [key: K, value: V]> {
     const cursor = this.cursor(options);
-    return new Scan<K, [K, V]>(cursor, () => [cursor.key, cursor.value]);
+    return new Scan<K, [K, V]>(cursor, this.#engine.clock, () => [cursor.key, cursor.value]);
   }
 
   /** Like `entries`, for keys only. Values are not decoded. */
   keys(options: ScanOptions<K> = {}): Scan<K, K> {
     const cursor = this.cursor(options);
-    return new Scan<K, K>(cursor, () => cursor.key);
+    return new Scan<K, K>(cursor, this.#engine.clock, () => cursor.key);
   }
 
   values(options: ScanOptions<K> = {}): Scan<K, V> {
     const cursor = this.cursor(options);
-    return new Scan<K, V>(cursor, () => cursor.value);
+    return new Scan<K, V>(cursor, this.#engine.clock, () => cursor.value);
   }
 
   /** Opens a cursor over the range, which can read without copying. The caller must close it. */
@@ -195,7 +195,7 @@ export class Bucket<K, V> extends Collections<K, V> {
   /** Counts the keys in the range as of this call, by scanning all of them. */
   async count(options: ScanOptions<K> = {}): Promise<number> {
     let count = 0;
-    for await (const _none of new Scan(this.cursor(options), () => null)) count++;
+    for await (const _none of new Scan(this.cursor(options), this.#engine.clock, () => null)) count++;
     return count;
   }
 

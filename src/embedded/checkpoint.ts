@@ -3,16 +3,13 @@
 import { checkDirectory, checkSignalAndProgress } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
-import { runCopy } from '../directory/locked_target.ts';
 import type { Target } from '../directory/target.ts';
-import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
-import { NodeDisk } from '../io/node/disk.ts';
-import { localPath } from '../io/node/local_path.ts';
 import type { Steps } from '../io/steps.ts';
 import { checkOptions } from './checks.ts';
 import type { Engine } from './engine.ts';
 import { type CopyProgress, copyLive, type LiveCopy } from './live_copy.ts';
+import type { Site } from './site.ts';
 
 export interface Checkpoint {
   /** The copy contains exactly the writes up to this revision. */
@@ -40,16 +37,18 @@ export interface BackupOptions {
 /** The running checkpoints and backups of one store. */
 export class Copies {
   readonly #engine: Engine;
+  readonly #site: Site;
   readonly #running = new Set<Promise<unknown>>();
   #isEnding = false;
 
-  constructor(engine: Engine) {
+  constructor(engine: Engine, site: Site) {
     this.#engine = engine;
+    this.#site = site;
   }
 
   async checkpoint(directory: string): Promise<Checkpoint> {
     checkDirectory(directory);
-    return await this.#start(localPath(directory), 'link', {});
+    return await this.#start(directory, 'link', {});
   }
 
   async backup(directory: string, options: BackupOptions): Promise<Backup> {
@@ -57,7 +56,7 @@ export class Copies {
     checkOptions('backup', options);
     checkSignalAndProgress(options);
     options.signal?.throwIfAborted();
-    const { revision, tables, copiedBytes } = await this.#start(localPath(directory), 'copy', options);
+    const { revision, tables, copiedBytes } = await this.#start(directory, 'copy', options);
     return { revision, tables, copiedBytes };
   }
 
@@ -68,7 +67,7 @@ export class Copies {
   }
 
   #start(directory: string, tables: 'link' | 'copy', options: BackupOptions): Promise<LiveCopy> {
-    const copy = this.#copy(directory, tables, options);
+    const copy = this.#copy(this.#site.pathOf(directory), tables, options);
     this.#running.add(copy);
     const forget = (): void => {
       this.#running.delete(copy);
@@ -83,20 +82,12 @@ export class Copies {
     { signal, onProgress = () => {} }: BackupOptions,
   ): Promise<LiveCopy> {
     this.#engine.assertOpen();
-    // Use pread: each file is read once, and an I/O error in a memory mapping would kill the process.
-    const disk = new NodeDisk({ reads: 'pread' });
-    const options = {
-      disk,
-      clock: new NodeClock(),
-      logger: SILENT,
-      tables,
-      compressions: nodeCompressions,
-      onProgress,
-    };
+    const { disk, clock } = this.#site;
+    const options = { disk, clock, logger: SILENT, tables, compressions: nodeCompressions, onProgress };
     try {
       const make = (target: Target): Steps<LiveCopy> => copyLive(this.#engine.hold(), target, options);
       const source = this.#engine.directory;
-      return await runCopy(disk, { source, path: directory }, make, () => this.#whyStop(signal));
+      return await this.#site.copy({ source, path: directory }, make, () => this.#whyStop(signal));
     } catch (error) {
       throw signal?.aborted === true ? signal.reason : error;
     }

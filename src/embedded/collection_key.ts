@@ -9,7 +9,6 @@ import type { Signal } from '../base/node_types.ts';
 import { PEER_REVISION } from '../base/peer_revision.ts';
 import { type Encodings, type Item, Replies, Words } from '../codec/collection_values.ts';
 import type { Encoding } from '../codec/encoding.ts';
-import { nextTurn } from '../io/node/timers.ts';
 import { DATA_COMMANDS } from '../kinds/index.ts';
 import {
   isCollectionScan,
@@ -33,6 +32,7 @@ import { checkedDurability, checkOptions } from './checks.ts';
 import type { Engine } from './engine.ts';
 import type { Durability } from './engine_options.ts';
 import type { Moment } from './moment.ts';
+import { nextTurn } from './turns.ts';
 
 const STEP_RECORDS = 1024;
 /** Room for the longest value beside a key, a field and the verb. */
@@ -124,7 +124,7 @@ export class CollectionKey<K, V> {
     for (;;) {
       const result = read.step(STEP_RECORDS);
       if (result !== null) return result;
-      await nextTurn();
+      await nextTurn(engine.clock);
       try {
         engine.assertOpen();
       } catch (error) {

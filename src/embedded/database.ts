@@ -3,8 +3,6 @@
  * Only one process at a time can open a directory.
  */
 
-import { existsSync, mkdirSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
 import { checkDirectory, checkSignalAndProgress } from '../base/arguments.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
@@ -17,22 +15,15 @@ import {
   type ValueEncoding,
 } from '../codec/encoding.ts';
 import { assertComplete, shardOfPath } from '../directory/paths.ts';
+import type { Timer } from '../io/clock.ts';
+import type { Disk } from '../io/disk.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
-import { type DirectoryLock, lockDirectory } from '../io/node/directory_lock.ts';
-import { NodeDisk } from '../io/node/disk.ts';
-import { attempt } from '../io/node/disk_error.ts';
-import { diskSpace } from '../io/node/disk_space.ts';
-import { GuardedDisk } from '../io/node/guarded_disk.ts';
-import { localPath } from '../io/node/local_path.ts';
 import { NodeLogger } from '../io/node/logger.ts';
-import type { PageCache, PageCacheStatistics } from '../io/node/page_cache.ts';
-import { clearInterval, setInterval } from '../io/node/timers.ts';
+import type { PageCacheStatistics } from '../io/node/page_cache.ts';
 import { takesStrings } from '../kinds/search/write/only_documents.ts';
 import { DEFAULT_BUCKET } from '../kv/requests/request.ts';
 import type { ReadSnapshot } from '../lsm/read_snapshot.ts';
-import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
-import { VectorThreads } from '../threads/vector_threads.ts';
 import { Batch } from './batch.ts';
 import { Bucket, type BucketReader, type WriteOptions, written } from './bucket.ts';
 import { bucketNames } from './bucket_names.ts';
@@ -47,12 +38,14 @@ import type { Moment } from './moment.ts';
 import { checkOpenOptions, type OpenOptions } from './open_options.ts';
 import { type SearchHost, SearchIndex } from './search_index.ts';
 import { SearchTicks } from './search_ticks.ts';
+import { type Held, type Site, siteOf } from './site.ts';
 import { Bitmap } from './sketches/bitmap.ts';
 import { BloomFilter, CuckooFilter } from './sketches/filters.ts';
 import { CountMinSketch, TDigest, TopK } from './sketches/summaries.ts';
 import { TimeSeries } from './sketches/time_series.ts';
 import { Suggestions } from './suggestions.ts';
 import { type Synchronous, type Transaction, transact } from './transaction.ts';
+import { Turns } from './turns.ts';
 import { VectorReads } from './vector_reads.ts';
 import { Vectors, type VectorsOptions } from './vectors.ts';
 
@@ -74,56 +67,28 @@ export interface CompactOptions {
 export async function open(path: string, options: OpenOptions = {}): Promise<Database> {
   checkDirectory(path);
   checkOpenOptions(options);
-  const directory = localPath(path);
+  const site = siteOf(options.seams);
+  const { disk } = site;
+  const directory = site.pathOf(path);
   const { createIfMissing = true, errorIfExists = false } = options;
-  if (!createIfMissing && !holdsStore(directory)) {
+  if (!createIfMissing && !holdsStore(disk, directory)) {
     throw new EnvelopeError('MISSING', `a store in ${directory} does not exist, and none is to be made`);
   }
-  assertNoNode(directory);
-  attempt('mkdir', directory, () => mkdirSync(directory, { recursive: true }));
-  const lock = lockDirectory(directory);
+  assertNoNode(disk, directory);
+  disk.makeDirectory(directory);
+  const held = site.hold(directory, options);
+  let engine: Engine;
   try {
-    assertComplete({ exists: existsSync }, directory);
-    if (errorIfExists && holdsStore(directory)) {
+    assertComplete(disk, directory);
+    if (errorIfExists && holdsStore(disk, directory)) {
       throw new EnvelopeError('EXISTS', `a store in ${directory} exists, and a new one is wanted`);
     }
-    return await openLocked(directory, options, lock);
+    engine = await openEngine(engineOptionsOf(site, held, directory, options));
   } catch (error) {
-    lock.release();
+    held.release();
     throw error;
   }
-}
-
-async function openLocked(directory: string, options: OpenOptions, lock: DirectoryLock): Promise<Database> {
-  const { pageCacheBytes, segmentBytes, whenFull, diskReserveBytes } = options;
-  const { bufferedMs = BUFFERED_MS, tuning = {}, logLevel = 'silent', background = 'thread' } = options;
-  const reads = pageCacheBytes === undefined ? 'auto' : 'direct';
-  const thread = background === 'thread' ? new ThreadRunBuilder(reads) : null;
-  const workers = background === 'thread' ? new VectorThreads(options.vectorThreads) : undefined;
-  const disk = new NodeDisk(pageCacheBytes === undefined ? { reads } : { reads, pageCacheBytes });
-  const engine = await openEngine({
-    disk: new GuardedDisk(disk, lock),
-    directory,
-    clock: new NodeClock(),
-    idleClock,
-    logger: new NodeLogger({ level: logLevel }),
-    bufferedMs,
-    diskSpace: () => diskSpace(directory),
-    diskReserveBytes,
-    whenFull,
-    ...(segmentBytes === undefined ? {} : { segmentBytes }),
-    store: { runBuilder: thread, ...tuning },
-    vectors: { workers },
-    compressions: nodeCompressions,
-  }).catch((error: unknown) => {
-    void thread?.close();
-    throw error;
-  });
-  const database = new Database(engine, disk.pageCache, () => {
-    void thread?.close();
-    workers?.close();
-    lock.release();
-  });
+  const database = new Database(engine, site, held);
   // The indexes of a store that was a server's take only documents, and no value that is put here is one.
   if (!takesStrings(engine.machine.state.catalogue))
     await written(engine, { type: 'tick', indexedJson: 'strings' }, 'buffered').catch(
@@ -135,9 +100,34 @@ async function openLocked(directory: string, options: OpenOptions, lock: Directo
   return database;
 }
 
+function engineOptionsOf(
+  { disk, clock }: Site,
+  held: Held,
+  directory: string,
+  options: OpenOptions,
+): EngineOptions {
+  const { segmentBytes, whenFull, diskReserveBytes } = options;
+  const { bufferedMs = BUFFERED_MS, tuning = {}, logLevel = 'silent' } = options;
+  return {
+    disk: held.disk,
+    directory,
+    clock,
+    idleClock: clock instanceof NodeClock ? idleClock : clock,
+    logger: new NodeLogger({ level: logLevel, wallMs: () => clock.wallMs() }),
+    bufferedMs,
+    diskSpace: () => disk.space?.(directory) ?? null,
+    diskReserveBytes,
+    whenFull,
+    ...(segmentBytes === undefined ? {} : { segmentBytes }),
+    store: { runBuilder: held.runBuilder, ...tuning },
+    vectors: { workers: held.workers },
+    compressions: nodeCompressions,
+  };
+}
+
 /** Whether the directory holds a store, even one whose creation was interrupted. */
-function holdsStore(directory: string): boolean {
-  return ['log', 'tables'].some((part) => existsSync(join(directory, part)));
+function holdsStore(disk: Disk, directory: string): boolean {
+  return ['log', 'tables'].some((part) => disk.exists(`${directory}/${part}`));
 }
 
 /**
@@ -145,13 +135,13 @@ function holdsStore(directory: string): boolean {
  * mistaken for the replicated ones of the same index and term.
  * @throws EnvelopeError `NODE`
  */
-function assertNoNode(directory: string): void {
-  const names = holdsStore(directory) ? attempt('readdir', directory, () => readdirSync(directory)) : [];
-  if (names.some((name) => shardOfPath(name) !== null && existsSync(join(directory, name, 'tables')))) {
+function assertNoNode(disk: Disk, directory: string): void {
+  const names = holdsStore(disk, directory) ? disk.list(directory) : [];
+  if (names.some((name) => shardOfPath(name) !== null && disk.exists(`${directory}/${name}/tables`))) {
     const advice = 'only a server opens them; envelopedb restore --as server makes one of a backup';
     throw new EnvelopeError('NODE', `${directory} has shards: ${advice}`);
   }
-  if (!['vote-a', 'vote-b'].some((name) => existsSync(join(directory, name)))) return;
+  if (!['vote-a', 'vote-b'].some((name) => disk.exists(`${directory}/${name}`))) return;
   throw new EnvelopeError(
     'NODE',
     `${directory} is that of a node, with a term and a vote: envelopedb repair --as store makes a store of it`,
@@ -169,22 +159,27 @@ function openEngine(options: EngineOptions): Promise<Engine> {
 
 export class Database {
   readonly #engine: Engine;
-  readonly #pageCache: PageCache | null;
-  readonly #onClosed: () => void;
+  readonly #site: Site;
+  readonly #held: Held;
   readonly #copies: Copies;
   readonly #vectorReads: VectorReads;
   readonly #search: SearchHost;
   #closing: Promise<void> | null = null;
 
   /** Use `open`. */
-  constructor(engine: Engine, pageCache: PageCache | null, onClosed: () => void) {
+  constructor(engine: Engine, site: Site, held: Held) {
     this.#engine = engine;
-    this.#copies = new Copies(engine);
+    this.#copies = new Copies(engine, site);
     this.#vectorReads = new VectorReads(engine);
     this.#search = { engine, reads: this.#vectorReads, ticks: new SearchTicks(engine) };
     engine.onLogWrite = () => this.#search.ticks.review();
-    this.#pageCache = pageCache;
-    this.#onClosed = onClosed;
+    this.#site = site;
+    this.#held = held;
+  }
+
+  /** For the Level adapter, whose loops yield by the store's clock. */
+  static turnsOf(database: Database): Turns {
+    return new Turns(database.#engine.clock);
   }
 
   /** A handle to a bucket with JSON values of type `T`. The type is not checked at run time. */
@@ -306,7 +301,7 @@ export class Database {
   /** Takes a snapshot for consistent reads. Release it, or compaction keeps the old versions that it sees. */
   snapshot(): Snapshot {
     const moment = this.#engine.moment();
-    forgotten.register(moment, moment.view, moment);
+    if (this.#site.isReal) forgotten.register(moment, moment.view, moment);
     return new Snapshot(this.#engine, moment);
   }
 
@@ -336,7 +331,7 @@ export class Database {
 
   /** Statistics of the page cache, or null unless `pageCacheBytes` was set. */
   pageCacheStatistics(): PageCacheStatistics | null {
-    return this.#pageCache?.statistics() ?? null;
+    return this.#held.pageCache?.statistics() ?? null;
   }
 
   /** Flushes all earlier writes to tables, including writes whose promises are still pending. */
@@ -356,7 +351,9 @@ export class Database {
     if (this.#search.ticks.hasIndexes) await this.#search.ticks.sweep(signal);
     signal?.throwIfAborted();
     let stop: (error: Error) => void = () => {};
+    const { clock } = this.#engine;
     const tell = (): void => {
+      timer = clock.after(PROGRESS_MS, tell);
       try {
         this.#reportProgress(onProgress);
       } catch (error) {
@@ -364,7 +361,7 @@ export class Database {
       }
     };
     const onAbort = (): void => stop(new EnvelopeError('ABORTED', 'the merge was given up'));
-    const timer = onProgress === undefined ? null : setInterval(tell, PROGRESS_MS);
+    let timer: Timer | null = onProgress === undefined ? null : clock.after(PROGRESS_MS, tell);
     try {
       await settled((done) => {
         stop = this.#engine.compact(done);
@@ -375,7 +372,7 @@ export class Database {
       throw error;
     } finally {
       signal?.removeEventListener('abort', onAbort);
-      if (timer !== null) clearInterval(timer);
+      timer?.cancel();
     }
   }
 
@@ -420,7 +417,7 @@ export class Database {
     } finally {
       this.#vectorReads.end();
       await copies;
-      this.#onClosed();
+      this.#held.release();
     }
   }
 

@@ -11,6 +11,7 @@ import { assert } from '../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../base/errors.ts';
 import { Queue } from '../base/queue.ts';
 import { rarely } from '../base/rare.ts';
+import type { Clock } from '../io/clock.ts';
 import { WAIT_MS_MAX } from '../kinds/vector_set/back_pressure.ts';
 import { VectorIndexes } from '../kinds/vector_set/indexes.ts';
 import { NO_JOURNAL } from '../kv/changes/journal.ts';
@@ -171,6 +172,10 @@ export class Engine {
   /** A stored time by the wall clock, as of the last `timeMs`. */
   toWallMs(ms: number): number {
     return toWallMs({ wallOffsetMs: this.#time.dueOffsetMs ?? this.machine.state.wallOffsetMs }, ms);
+  }
+
+  get clock(): Clock {
+    return this.#options.clock;
   }
 
   get store(): Store {

@@ -3,6 +3,7 @@
 import { checkFields, checkObject, describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { LogLevel } from '../io/logger.ts';
+import type { Seams } from '../io/seams.ts';
 import { DEFAULTS } from '../lsm/store_options.ts';
 import { THREADS_MAX } from '../vector/workspace.ts';
 import type { StoreTuning, WhenFull } from './engine_options.ts';
@@ -41,6 +42,11 @@ export interface OpenOptions {
   readonly background?: 'thread' | 'steps';
   /** Threads that build and search vector indexes, unless `background` is `steps`. Default: the processors less one, from 1 to 4. */
   readonly vectorThreads?: number;
+  /**
+   * The disk and the clock, such as the context of a lab's machine; see docs/seams.md. On any but the real disk the store
+   * works in `steps`, and has no page cache.
+   */
+  readonly seams?: Pick<Seams, 'disk' | 'clock'> | undefined;
 }
 
 const SEGMENT_BYTES_MIN = 4096;
@@ -63,6 +69,7 @@ const CHECKS: { readonly [name in keyof OpenOptions]-?: Check } = {
   pageCacheBytes: isWhole(1, PAGE_CACHE_BYTES_MAX),
   background: isOneOf('thread', 'steps'),
   vectorThreads: isWhole(1, THREADS_MAX),
+  seams: isSeams,
 };
 
 /** The embedded store sets `expiry` and `compressions` itself. */
@@ -108,6 +115,16 @@ function isOneOf(...choices: readonly string[]): Check {
       `${name} is one of ${choices.join(', ')}, not ${describeValue(value)}`,
     );
   };
+}
+
+function isSeams(name: string, value: unknown): void {
+  checkObject(`${name} is`, value);
+  const { disk, clock } = value as Partial<Seams>;
+  if (typeof disk?.syncDirectory === 'function' && typeof clock?.later === 'function') return;
+  throw new EnvelopeError(
+    'INVALID',
+    `${name} needs a disk and a clock, as the context of a lab's machine has`,
+  );
 }
 
 function isTuning(name: string, value: unknown): void {

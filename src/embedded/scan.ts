@@ -5,16 +5,23 @@
  * A scan pins files until it ends, its loop exits, or it is closed. Declare it with `using` if you call `next` yourself or
  * might never start it.
  */
+import type { Clock } from '../io/clock.ts';
 import type { Cursor } from './cursor.ts';
 import { RECORDS_PER_TURN, Turns } from './turns.ts';
 
 export class Scan<K, T> implements Iterator<T, undefined>, Iterable<T>, AsyncIterable<T> {
   readonly #cursor: Pick<Cursor<K, unknown>, 'next' | 'nextWithin' | 'seek' | 'close'>;
+  readonly #clock: Clock;
   readonly #item: () => T;
   #closed = false;
 
   /** Use the methods of `Bucket`. @param item Builds the item at the cursor's position. */
-  constructor(cursor: Pick<Cursor<K, unknown>, 'next' | 'nextWithin' | 'seek' | 'close'>, item: () => T) {
+  constructor(
+    cursor: Pick<Cursor<K, unknown>, 'next' | 'nextWithin' | 'seek' | 'close'>,
+    clock: Clock,
+    item: () => T,
+  ) {
+    this.#clock = clock;
     this.#cursor = cursor;
     this.#item = item;
   }
@@ -60,7 +67,7 @@ export class Scan<K, T> implements Iterator<T, undefined>, Iterable<T>, AsyncIte
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<T, void> {
-    const turns = new Turns();
+    const turns = new Turns(this.#clock);
     try {
       while (!this.#closed) {
         const found = this.#cursor.nextWithin(RECORDS_PER_TURN);

@@ -8,7 +8,6 @@ import { EnvelopeError, LimitError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import type { Encoding } from '../codec/encoding.ts';
-import { monotonicMs, setTimeout } from '../io/node/timers.ts';
 import { infoOf } from '../kinds/search/answer/inspect.ts';
 import { parseRead } from '../kinds/search/answer/reads.ts';
 import { rowsIn } from '../kinds/search/answer/rows.ts';
@@ -71,6 +70,7 @@ import {
   text,
   type Word,
 } from './search_words.ts';
+import { sleep } from './turns.ts';
 import type { VectorReads } from './vector_reads.ts';
 
 /** What all indexes of a store share. */
@@ -345,18 +345,18 @@ export class SearchIndex<K = string, D = unknown> {
     { signal, onProgress }: SearchWorkOptions<K>,
     goal: 'keys' | 'keys-and-graphs',
   ): Promise<void> {
-    const { reads, ticks } = this.#host;
+    const { engine, reads, ticks } = this.#host;
     for (let reportAtMs = 0; ;) {
       signal?.throwIfAborted();
       const isBuilding = reads.now((reading) => this.#existing(reading).backlog !== null);
       const isDone =
         !isBuilding && (goal === 'keys' || reads.now((reading) => this.#hasBuiltGraphs(reading)));
-      if (onProgress !== undefined && (isDone || monotonicMs() >= reportAtMs)) {
+      if (onProgress !== undefined && (isDone || engine.clock.monotonicMs() >= reportAtMs)) {
         onProgress(await this.info());
-        reportAtMs = monotonicMs() + PROGRESS_MS;
+        reportAtMs = engine.clock.monotonicMs() + PROGRESS_MS;
       }
       if (isDone) return;
-      await (isBuilding ? ticks.tick() : new Promise((resolve) => setTimeout(resolve, POLL_MS)));
+      await (isBuilding ? ticks.tick() : sleep(engine.clock, POLL_MS));
     }
   }
 

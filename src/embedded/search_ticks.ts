@@ -5,7 +5,6 @@
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { byteTextOf } from '../codec/byte_text.ts';
-import { monotonicMs, nextTurn } from '../io/node/timers.ts';
 import { searchIndexes } from '../kinds/search/define/definition.ts';
 import { Records } from '../kinds/search/records.ts';
 import { dueKeys } from '../kinds/search/write/upkeep.ts';
@@ -13,6 +12,7 @@ import { hasBacklog } from '../kv/records/followed_index.ts';
 import { MergePace } from '../kv/records/merge_pace.ts';
 import { written } from './bucket.ts';
 import type { Engine } from './engine.ts';
+import { nextTurn } from './turns.ts';
 
 /** Writes and searches look for expired documents at most this often. */
 const REVIEW_MS = 1000;
@@ -52,13 +52,13 @@ export class SearchTicks {
 
   /** May start a sweep in the background. A failure is left for the next write or search to report. */
   review(): void {
-    if (!this.hasIndexes || monotonicMs() < this.#reviewAtMs) return;
+    if (!this.hasIndexes || this.#engine.clock.monotonicMs() < this.#reviewAtMs) return;
     this.#reviewAtMs = Number.POSITIVE_INFINITY;
-    void nextTurn()
+    void nextTurn(this.#engine.clock)
       .then(() => this.#catchUp())
       .catch(() => {})
       .then(() => {
-        this.#reviewAtMs = monotonicMs() + REVIEW_MS;
+        this.#reviewAtMs = this.#engine.clock.monotonicMs() + REVIEW_MS;
       });
   }
 
@@ -66,11 +66,12 @@ export class SearchTicks {
     const { machine } = this.#engine;
     while (machine.hasOldForms || machine.state.catalogue.staleKeys) await this.tick();
     await this.sweep();
-    while (this.#mergePace.isDue(monotonicMs(), machine.unmergedBytes)) await this.tick(true);
+    while (this.#mergePace.isDue(this.#engine.clock.monotonicMs(), machine.unmergedBytes))
+      await this.tick(true);
   }
 
   async #tick(merges?: true): Promise<void> {
-    await nextTurn();
+    await nextTurn(this.#engine.clock);
     const { outOfSpace, machine } = this.#engine;
     // A tick may use the disk's reserve, which is meant for deletions.
     const isBuilding = searchIndexes(machine.state.catalogue).some(hasBacklog);

@@ -1,7 +1,6 @@
 /** Runs an embedded store's reads of vector sets and search indexes. All searches share one time slice, and yield about once a millisecond. */
 
 import type { Signal } from '../base/node_types.ts';
-import { monotonicMs, setImmediate } from '../io/node/timers.ts';
 import { TurnShare } from '../io/turn_share.ts';
 import { type Reading, SteppedReading } from '../kv/records/reading.ts';
 import type { Steps } from '../vector/structure.ts';
@@ -11,13 +10,14 @@ const STEP_RECORDS = 1024;
 
 export class VectorReads {
   readonly #engine: Engine;
-  readonly #share = new TurnShare({ monotonicMs, later: (task) => setImmediate(task) });
+  readonly #share: TurnShare;
   /** Callbacks that resume the searches waiting for a worker or for memory. */
   readonly #parked = new Set<() => void>();
   #searches = 0;
 
   constructor(engine: Engine) {
     this.#engine = engine;
+    this.#share = new TurnShare(engine.clock);
   }
 
   now<T>(read: (reading: Reading) => T): T {

@@ -3,7 +3,6 @@ import { checkObject, checkSignalAndProgress, describeValue } from '../base/argu
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
-import { setTimeout } from '../io/node/timers.ts';
 import { parseJson } from '../kinds/vector_set/attributes.ts';
 import { type Collection, specOf } from '../kinds/vector_set/collection.ts';
 import type { IndexStatus } from '../kinds/vector_set/indexes.ts';
@@ -28,6 +27,7 @@ import type { Steps } from '../vector/structure.ts';
 import { type WriteOptions, written } from './bucket.ts';
 import { checkBucketName, checkedDurability, checkOptions } from './checks.ts';
 import type { Engine } from './engine.ts';
+import { sleep } from './turns.ts';
 import { attributeBytes, checkedVector, idBytes, refuse } from './vector_checks.ts';
 import type { VectorReads } from './vector_reads.ts';
 
@@ -237,7 +237,7 @@ export class Vectors<A = unknown> {
       const isDone = status === null || (status.pending === 0 && !status.isBusy);
       if (isDone || polls % POLLS_PER_PROGRESS === 0) options.onProgress?.(this.stats());
       if (isDone) return;
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      await sleep(this.#engine.clock, POLL_MS);
     }
   }
 

@@ -29,6 +29,8 @@ export type Access = 'in-order' | 'random';
 export interface Disk {
   /** How many syncs run at a time, if that is limited. Later ones wait for their turn, in order. */
   readonly concurrentSyncs?: number | undefined;
+  /** The space of the file system that holds the directory, or null if it does not tell. */
+  space?(directory: string): DiskSpace | null;
   /** Names (not paths) of the entries of a directory, sorted by code unit. */
   list(directory: string): string[];
   exists(path: string): boolean;

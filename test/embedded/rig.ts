@@ -7,8 +7,10 @@ import { Scheduler } from '../../sim/env/scheduler.ts';
 import { Trace } from '../../sim/env/trace.ts';
 import { encodingOf } from '../../src/codec/encoding.ts';
 import { Bucket } from '../../src/embedded/bucket.ts';
+import { Database } from '../../src/embedded/database.ts';
 import { Engine } from '../../src/embedded/engine.ts';
 import type { EngineOptions } from '../../src/embedded/engine_options.ts';
+import { siteOf } from '../../src/embedded/site.ts';
 
 const OPENING_US = 60_000_000;
 export const TEXT = encodingOf('utf8');
@@ -58,6 +60,12 @@ export class EngineRig {
     const opened = this.open();
     if (opened instanceof Error) throw opened;
     return opened;
+  }
+
+  /** Like `open` of the package, without a promise. */
+  database(): Database {
+    const site = siteOf({ disk: this.disk.attach(this.process), clock: this.clock });
+    return new Database(this.mustOpen(), site, site.hold('/db', {}));
   }
 
   /** Advances the simulated time. */

@@ -3,7 +3,6 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { EntryStream } from 'level-read-stream';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Database } from '../../src/embedded/database.ts';
 import { EnvelopeLevel } from '../../src/embedded/level/index.ts';
 import { open } from '../../src/index.ts';
 import { EngineRig } from '../embedded/rig.ts';
@@ -290,7 +289,7 @@ describe('a Level database over a simulated disk', () => {
   });
 
   function opened(): EnvelopeLevel {
-    return new EnvelopeLevel(new Database(rig.mustOpen(), null, () => {}));
+    return new EnvelopeLevel(rig.database());
   }
 
   /** Runs the simulation until the promise settles. */

@@ -3,7 +3,6 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Database } from '../../src/embedded/database.ts';
 import { EnvelopeLevel } from '../../src/embedded/level/index.ts';
 import type { OpenOptions } from '../../src/embedded/open_options.ts';
 import { EngineRig } from '../embedded/rig.ts';
@@ -48,7 +47,7 @@ describe("abstract-level's suite, over a bucket of a store on a simulated disk",
   const rig = new EngineRig('level', {
     store: { memtableBytes: 16 * 1024, blockBytes: 256, mergeAtTables: 2 },
   });
-  const database = new Database(rig.mustOpen(), null, () => {});
+  const database = rig.database();
   const tests = new TapeTests();
   let buckets = 0;
   let turn: NodeJS.Immediate;

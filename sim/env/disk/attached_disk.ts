@@ -6,7 +6,7 @@
  * even if the process is paused or dead. Only the callback depends on the process.
  */
 import { DiskError } from '../../../src/base/errors.ts';
-import type { AppendFile, Disk, ReadFile } from '../../../src/io/disk.ts';
+import type { AppendFile, Disk, DiskSpace, ReadFile } from '../../../src/io/disk.ts';
 import { PathSync } from '../../../src/io/path_sync.ts';
 import type { SimProcess } from '../process.ts';
 import type { Done, Drive } from './drive.ts';
@@ -26,6 +26,11 @@ export class AttachedDisk implements Disk {
   constructor(drive: Drive, process: SimProcess) {
     this.#drive = drive;
     this.#life = new Life(drive, process);
+  }
+
+  space(): DiskSpace {
+    this.#life.check();
+    return { freeBytes: this.#drive.freeBytes(), totalBytes: this.#drive.faults.capacityBytes };
   }
 
   list(directory: string): string[] {

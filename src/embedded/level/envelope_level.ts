@@ -9,7 +9,7 @@ import type { Bucket, BucketReader } from '../bucket.ts';
 import { checkBucketName } from '../checks.ts';
 import { Database, open } from '../database.ts';
 import { type OpenOptions, pickOpenOptions } from '../open_options.ts';
-import { Turns } from '../turns.ts';
+import type { Turns } from '../turns.ts';
 import { EnvelopeChainedBatch } from './chained_batch.ts';
 import { LevelError, levelError } from './errors.ts';
 import { type Data, FORMATS, type Format, Readers, WRITTEN_VALUES } from './formats.ts';
@@ -56,6 +56,8 @@ interface OpenState {
   readonly database: Database;
   readonly bucket: Bucket<Data, Data>;
   readonly readers: Readers;
+  /** Shared by all point reads. */
+  readonly turns: Turns;
 }
 
 /** Declares the methods of `abstract-level` that take additional options. Types only. */
@@ -82,7 +84,6 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
 > {
   readonly #place: string | Database;
   readonly #bucket: string;
-  readonly #turns = new Turns();
   #opened: OpenState | null = null;
 
   /**
@@ -152,6 +153,7 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
         database,
         bucket: database.bucket(this.#bucket, encodings),
         readers: new Readers(database, this.#bucket),
+        turns: Database.turnsOf(database),
       };
     } catch (error) {
       throw levelError(error);
@@ -180,7 +182,8 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
 
   async _get(key: Data, options: ReadOptions): Promise<Data | undefined> {
     const value = this._getSync(key, options);
-    if (this.#turns.isOver()) await this.#turns.next();
+    const { turns } = this.#open();
+    if (turns.isOver()) await turns.next();
     return value;
   }
 
@@ -191,7 +194,8 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
   async _has(key: Data, options: ReadOptions): Promise<boolean> {
     try {
       const isThere = this.#reader(options).has(key);
-      if (this.#turns.isOver()) await this.#turns.next();
+      const { turns } = this.#open();
+      if (turns.isOver()) await turns.next();
       return isThere;
     } catch (error) {
       throw levelError(error);
@@ -297,9 +301,9 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
     return this.#readers(options).forValues(options.valueEncoding ?? 'view');
   }
 
-  #walk<T>(make: (readers: Readers, options: WalkOptions) => T, options: WalkOptions): T {
+  #walk<T>(make: (readers: Readers, turns: Turns, options: WalkOptions) => T, options: WalkOptions): T {
     try {
-      return make(this.#readers(options), options);
+      return make(this.#readers(options), Database.turnsOf(this.#open().database), options);
     } catch (error) {
       throw levelError(error);
     }
@@ -315,14 +319,15 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
     let snapshot: { reader: BucketReader<Data, Data>; release: () => void } | null = null;
     try {
       let reader = this.#reader(options);
+      const { turns } = this.#open();
       for (const key of keys) {
         found.push(read(reader, key));
-        if (found.length === keys.length || !this.#turns.isOver()) continue;
+        if (found.length === keys.length || !turns.isOver()) continue;
         if (snapshot === null && options.snapshot == null) {
           snapshot = this.#snapshotReader(options);
           reader = snapshot.reader;
         }
-        await this.#turns.next();
+        await turns.next();
       }
       return found;
     } catch (error) {

@@ -3,7 +3,7 @@ import { AbstractIterator, AbstractKeyIterator, AbstractValueIterator } from 'ab
 import { compareBytes } from '../../codec/bytes.ts';
 import type { Bounds } from '../../codec/range.ts';
 import type { Cursor } from '../cursor.ts';
-import { RECORDS_PER_TURN, Turns } from '../turns.ts';
+import { RECORDS_PER_TURN, type Turns } from '../turns.ts';
 import { abortError, levelError } from './errors.ts';
 import { bytesOf, type Data, type Format, type Readers } from './formats.ts';
 import type { EnvelopeSnapshot } from './snapshot.ts';
@@ -42,14 +42,15 @@ export class Walk<T> {
   readonly #item: (cursor: Cursor<Data, Data>) => T;
   readonly #bounds: Bounds<Data>;
   readonly #signal: AbortSignal | null;
-  readonly #turns = new Turns();
+  readonly #turns: Turns;
   /** True after a `seek` to a key outside the iterator's range. */
   #isOutside = false;
 
-  constructor(readers: Readers, options: WalkOptions, item: (cursor: Cursor<Data, Data>) => T) {
+  constructor(readers: Readers, turns: Turns, options: WalkOptions, item: (cursor: Cursor<Data, Data>) => T) {
     const { keyEncoding, valueEncoding, reverse, signal } = options;
     this.#bounds = boundsOf(options);
     this.#cursor = readers.forEntries(keyEncoding, valueEncoding).cursor({ ...this.#bounds, reverse });
+    this.#turns = turns;
     this.#item = item;
     this.#signal = signal ?? null;
   }
@@ -121,20 +122,20 @@ function isWithin(key: Uint8Array, { gt, gte, lt, lte }: Bounds<Data>): boolean 
 type Entry = [Data | undefined, Data | undefined];
 
 /** Iterates over entries, omitting keys or values as the options say. */
-export function entryWalk(readers: Readers, options: WalkOptions): Walk<Entry> {
+export function entryWalk(readers: Readers, turns: Turns, options: WalkOptions): Walk<Entry> {
   const { keys, values } = options;
-  return new Walk(readers, options, (cursor) => [
+  return new Walk(readers, turns, options, (cursor) => [
     keys === false ? undefined : cursor.key,
     values === false ? undefined : cursor.value,
   ]);
 }
 
-export function keyWalk(readers: Readers, options: WalkOptions): Walk<Data> {
-  return new Walk(readers, options, (cursor) => cursor.key);
+export function keyWalk(readers: Readers, turns: Turns, options: WalkOptions): Walk<Data> {
+  return new Walk(readers, turns, options, (cursor) => cursor.key);
 }
 
-export function valueWalk(readers: Readers, options: WalkOptions): Walk<Data> {
-  return new Walk(readers, options, (cursor) => cursor.value);
+export function valueWalk(readers: Readers, turns: Turns, options: WalkOptions): Walk<Data> {
+  return new Walk(readers, turns, options, (cursor) => cursor.value);
 }
 
 export class EnvelopeIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, K, V> {

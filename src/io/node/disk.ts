@@ -18,12 +18,13 @@ import {
 } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { DiskError } from '../../base/errors.ts';
-import type { Access, AppendFile, Disk, ReadFile } from '../disk.ts';
+import type { Access, AppendFile, Disk, DiskSpace, ReadFile } from '../disk.ts';
 import type { PathSync } from '../path_sync.ts';
 import { type Done, NodeAppendFile, type SyncCall } from './append_file.ts';
 import { closeQuietly } from './descriptor.ts';
 import { makePathSync } from './directory_names.ts';
 import { attempt, toDiskError } from './disk_error.ts';
+import { diskSpace } from './disk_space.ts';
 import { canMap } from './mmap.ts';
 import { PageCache } from './page_cache.ts';
 import { diskThreadsDefault, PoolShare } from './pool_share.ts';
@@ -58,6 +59,10 @@ export class NodeDisk implements Disk {
       options.reads === 'direct' ? new PageCache(options.pageCacheBytes ?? PAGE_CACHE_BYTES) : null;
     // Load the mmap binding now. Loading it lazily would delay the first flush by ten milliseconds or more.
     if (options.reads === 'auto' || options.reads === 'mmap') canMap();
+  }
+
+  space(directory: string): DiskSpace | null {
+    return diskSpace(directory);
   }
 
   list(directory: string): string[] {

@@ -4,7 +4,7 @@
  */
 import * as timers from 'node:timers';
 
-export const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate } = timers;
+export const { setTimeout, clearTimeout, setImmediate } = timers;
 
 export const monotonicMs: () => number = performance.now.bind(performance);
 
