@@ -18,8 +18,10 @@ import { localPath } from '../io/node/local_path.ts';
 import type { PageCache } from '../io/node/page_cache.ts';
 import { runToEnd } from '../io/node/run_to_end.ts';
 import type { Steps } from '../io/steps.ts';
+import type { RunBuilder } from '../lsm/run_builder.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
 import { VectorThreads } from '../threads/vector_threads.ts';
+import type { VectorWorkers } from '../vector/workers.ts';
 import type { OpenOptions } from './open_options.ts';
 
 export interface Site {
@@ -45,8 +47,8 @@ interface CopyPaths {
 export interface Held {
   readonly disk: Disk;
   readonly pageCache: PageCache | null;
-  readonly runBuilder: ThreadRunBuilder | null;
-  readonly workers: VectorThreads | undefined;
+  readonly runBuilder: RunBuilder | null;
+  readonly workers: VectorWorkers | undefined;
   release(): void;
 }
 
