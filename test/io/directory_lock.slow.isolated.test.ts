@@ -244,8 +244,14 @@ describe("a data directory's lock", () => {
     second.release();
   });
 
-  it.each(['', 'garbage', '-1 5', '0 0'])('is taken over when the file names no holder: %j', (text) => {
+  it.each(['', 'garbage\n', '-1 5\n', '0 0\n'])('is taken over when the file names no holder: %j', (text) => {
     writeFileSync(`${root}/LOCK`, text);
+    lockDirectory(root);
+    expect(holder()).toBe(String(process.pid));
+  });
+
+  it('is taken over when a power loss has torn the file, and its rest names a living process', () => {
+    writeFileSync(`${root}/LOCK`, `${process.ppid}`);
     lockDirectory(root);
     expect(holder()).toBe(String(process.pid));
   });

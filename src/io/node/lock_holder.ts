@@ -21,6 +21,8 @@ export function holderText(kind: Holder['kind']): string {
 }
 
 export function parseHolder(text: string): Holder | null {
+  // The file is never synced, so a power loss may tear it. The first digits of an id would name another process.
+  if (!text.endsWith('\n')) return null;
   const [pid, startedAt = '', kind, ...place] = text.trim().split(' ');
   const number = Number(pid);
   if (!Number.isSafeInteger(number) || number <= 0) return null;
