@@ -17,6 +17,9 @@ interface CommonModule extends Fields {
   exports: unknown;
 }
 
+/** The store works without the addon that this file loads, so no failure may be blamed on that. */
+const OPTIONAL_ADDON = /[/\\]src[/\\]io[/\\]node[/\\]koffi\.[jt]s$/;
+
 export class Modules {
   readonly #loop: EventLoop;
   readonly #entry: string;
@@ -55,6 +58,7 @@ export class Modules {
 
   requireFrom(place: string | URL): unknown {
     const from = String(place).startsWith('file:') ? fileURLToPath(place) : String(place);
+    if (OPTIONAL_ADDON.test(from)) throw codedError('ERR_DLOPEN_DISABLED', 'native addons are not simulated');
     const resolve = (specifier: string, options?: { paths: string[] }): string =>
       options === undefined
         ? this.#resolve(specifier, from, 'require')

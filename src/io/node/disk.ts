@@ -72,8 +72,7 @@ export class NodeDisk implements Disk {
   exists(path: string): boolean {
     // `existsSync` would report a file in an unsearchable directory as missing.
     try {
-      statSync(path);
-      return true;
+      return statSync(path, { throwIfNoEntry: false }) !== undefined;
     } catch (error) {
       const failure = toDiskError('exists', path, error);
       if (failure.errno === 'ENOENT' || failure.errno === 'ENOTDIR') return false;

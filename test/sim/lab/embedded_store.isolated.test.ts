@@ -33,6 +33,12 @@ describe('a store in a process', () => {
     expect([failure, stdout, events]).toEqual([null, ['LOCKED', '1 2'], ['app1 exits with code 0']]);
   });
 
+  it('does not blame its optional addon for an error at the start', async () => {
+    const app = program(`${IMPORT} void open('./store'); await open('./store');`);
+    const { failure } = await played({ processes: { app } });
+    expect(failure?.message).toMatch(/is in use by.*\nIf the process may fail/s);
+  });
+
   it('waits while the disk is full, and fails with a sync', async () => {
     const app = program(`${IMPORT}
       const db = await open('./store', { segmentBytes: 4096 });
