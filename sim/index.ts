@@ -13,6 +13,22 @@ export {
 export { EmptyHistoryError } from './check/empty_history.ts';
 export { explain } from './check/explain.ts';
 export { formatHistory, HistoryFileError, parseHistory, parseModelHistory } from './check/history_file.ts';
+export { checkListAppend } from './check/list_append/check_list_append.ts';
+export {
+  type DrawnListStep,
+  type ListAppendOptions,
+  type ListAppendWorkload,
+  listAppend,
+} from './check/list_append/list_append.ts';
+export type {
+  Anomaly,
+  AnomalyName,
+  ConsistencyLevel,
+  ListAppendCheckOptions,
+  ListAppendVerdict,
+  ListCall,
+  ListStep,
+} from './check/list_append/types.ts';
 export type { Call, Op, Result } from './check/model.ts';
 export {
   checkModel,

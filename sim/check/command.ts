@@ -1,23 +1,28 @@
-/** `npm run sim -- check FILE`: is the history in a file linearizable? */
+/** `npm run sim -- check FILE`: is the history in a file linearizable, or do its transactions keep a consistency level? */
 
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { Option } from 'commander';
 import { EnvelopeError, toError } from '../../src/base/errors.ts';
 import { readBytes, UsageError } from '../cli/arguments.ts';
 import { choiceOption, commandLine } from '../cli/command_line.ts';
 import { checkCalls, wasAnswered } from './check_calls.ts';
 import { EmptyHistoryError } from './empty_history.ts';
 import { explain } from './explain.ts';
-import { parseModelHistory, readHistory } from './history_file.ts';
+import { builtInCalls, type HistoryFile, openHistory, parseModelHistory } from './history_file.ts';
+import { expectListCalls, listCallsIfAny } from './jepsen_lists.ts';
+import { checkListAppend } from './list_append/check_list_append.ts';
+import { DEFAULT_LEVEL, LEVELS } from './list_append/levels.ts';
+import type { ConsistencyLevel, ListCall } from './list_append/types.ts';
 import { checkModel, expectModel, type Model, ModelError } from './own_model.ts';
 import { formatModelCalls } from './own_model_explain.ts';
 import type { Order } from './problem.ts';
 
 const ABOUT =
   "Checks whether the history in a file is linearizable: JSON lines with one operation a line, or Jepsen's EDN or " +
-  'JSON, plain or gzip, as docs/histories.md says.';
+  'JSON, plain or gzip, as docs/histories.md says. In a list-append history, it names the anomalies.';
 const EXIT_CODES =
-  '0 linearizable, 1 not, 2 bad input, no operation that succeeded, or wrong usage, 3 not decided in time';
+  '0 linearizable or consistent, 1 not, 2 bad input, no operation that succeeded, or wrong usage, 3 not decided in time';
 const PROGRAM_ORDER =
   "program: a process's operations on the same or joined keys also take effect in the order of their calls, as in a pipeline";
 
@@ -28,6 +33,13 @@ export interface CheckSurroundings {
   readonly writeError: (text: string) => void;
   /** Wall time, only for the limit. */
   readonly nowMs: () => number;
+}
+
+interface Values {
+  readonly model?: string;
+  readonly timeout?: number;
+  readonly order: Order;
+  readonly level?: ConsistencyLevel;
 }
 
 /** Limits per partition. Each corresponds to about a gigabyte of memory. */
@@ -62,9 +74,14 @@ export function checkWith(
     )
     .option('--timeout <seconds>', 'stop after so long', seconds)
     .addOption(choiceOption('--order <order>', PROGRAM_ORDER, ['real-time', 'program']))
+    .addOption(
+      new Option('--level <level>', `what a list-append history must keep (default: ${DEFAULT_LEVEL})`)
+        .choices(Object.keys(LEVELS))
+        .conflicts(['model', 'order']),
+    )
     .parse(args, { from: 'user' });
   const [file] = line.args;
-  const { model, timeout, order } = line.opts<{ model?: string; timeout?: number; order: Order }>();
+  const { model, timeout, order, level } = line.opts<Values>();
   const until = nowMs() + (timeout ?? Number.POSITIVE_INFINITY) * 1000;
   const isOver = (): boolean => nowMs() > until;
   const report = ({ code, text }: Outcome): number => {
@@ -84,7 +101,10 @@ export function checkWith(
       .catch(refuse);
   }
   try {
-    return report(checkBuiltIn(read(file), order, isOver));
+    const history = openHistory(read(file));
+    if (level !== undefined) return report(checkLists(expectListCalls(history), level));
+    const lists = order === 'program' ? null : listCallsIfAny(history);
+    return report(lists === null ? checkBuiltIn(history, order, isOver) : checkLists(lists, DEFAULT_LEVEL));
   } catch (error) {
     return refuse(error);
   }
@@ -95,8 +115,15 @@ interface Outcome {
   readonly text: string;
 }
 
-function checkBuiltIn(source: string | Uint8Array, order: Order, isOver: () => boolean): Outcome {
-  const { calls, count } = readHistory(source);
+function checkLists(calls: readonly ListCall[], level: ConsistencyLevel): Outcome {
+  const verdict = checkListAppend(calls, { level });
+  return verdict.type === 'valid'
+    ? { code: 0, text: `${level}: ${calls.length} transactions\n` }
+    : { code: 1, text: `${verdict.message}\n` };
+}
+
+function checkBuiltIn(history: HistoryFile, order: Order, isOver: () => boolean): Outcome {
+  const { calls, count } = builtInCalls(history);
   if (!calls.some(wasAnswered)) throw new EmptyHistoryError(count);
   const verdict = checkCalls(calls, { order, statesMax: STATES_MAX, cellsMax: CELLS_MAX, isOver });
   switch (verdict.type) {

@@ -14,7 +14,7 @@ import { unpacked } from './history_gzip.ts';
 import { parseOp, parseResult } from './history_ops.ts';
 import { recordsOf } from './history_records.ts';
 import { type Placed, placerOf, type Span, writtenOf } from './history_times.ts';
-import { isJepsenEvent, jepsenOperations } from './jepsen_events.ts';
+import { isJepsenEvent, type JepsenOperation, jepsenOperations } from './jepsen_events.ts';
 import { translateJepsen } from './jepsen_registers.ts';
 import { compareExactly } from './long_number.ts';
 import type { Call, Op, Result } from './model.ts';
@@ -22,6 +22,11 @@ import type { ModelCall } from './own_model_types.ts';
 
 export { HistoryFileError } from './history_field.ts';
 export { formatHistory } from './history_format.ts';
+
+/** The records of our own format are read on demand, and only once. */
+export type HistoryFile =
+  | { readonly format: 'own'; readonly records: Iterable<HistoryField> }
+  | { readonly format: 'jepsen'; readonly operations: readonly JepsenOperation[] };
 
 /** An operation of our own format as it was read, for the built-in model or a user's. */
 interface Entry<O, R> extends Span {
@@ -37,17 +42,16 @@ interface Entry<O, R> extends Span {
  * @throws HistoryFileError, or EnvelopeError `ENCODING` if the bytes are not valid text or gzip.
  */
 export function parseHistory(source: string | Uint8Array): Call[] {
-  return readHistory(source).calls;
+  return builtInCalls(openHistory(source)).calls;
 }
 
-/** Like `parseHistory`. The count includes Jepsen's failed operations, which are not among the calls. */
-export function readHistory(source: string | Uint8Array): { calls: Call[]; count: number } {
-  const { isJepsen, records } = openHistory(source);
-  if (!isJepsen) {
-    const entries = builtInEntries(records);
+/** The count includes Jepsen's failed operations, which are not among the calls. @throws HistoryFileError */
+export function builtInCalls(file: HistoryFile): { calls: Call[]; count: number } {
+  if (file.format === 'own') {
+    const entries = builtInEntries(file.records);
     return { calls: callsOf(entries, placerOf(entries)), count: entries.length };
   }
-  const operations = jepsenOperations(records);
+  const { operations } = file;
   const entries = translateJepsen(operations).map(({ from: { process, placed }, op, result }) => ({
     process,
     placed,
@@ -64,9 +68,9 @@ export function readHistory(source: string | Uint8Array): { calls: Call[]; count
  * @throws As `parseHistory`.
  */
 export function parseModelHistory(source: string | Uint8Array): ModelCall[] {
-  const { isJepsen, records } = openHistory(source);
-  if (!isJepsen) {
-    const entries = entriesOf(records, (at) => ({
+  const file = openHistory(source);
+  if (file.format === 'own') {
+    const entries = entriesOf(file.records, (at) => ({
       op: at.get('op').data(),
       result: anyResult(at.get('result')),
     }));
@@ -78,7 +82,7 @@ export function parseModelHistory(source: string | Uint8Array): ModelCall[] {
       result: entry.result,
     }));
   }
-  return jepsenOperations(records).map(({ process, writtenF, outcome, invocation, completion, placed }) => {
+  return file.operations.map(({ process, writtenF, outcome, invocation, completion, placed }) => {
     const key = invocation.has('key') ? { key: invocation.get('key').data() } : {};
     const op = { type: writtenF, ...key, value: invocation.orNull('value').data() };
     const result =
@@ -92,10 +96,13 @@ function anyResult(at: HistoryField): ModelCall['result'] {
   return type === 'ok' && at.has('value') ? { type, value: at.get('value').data() } : { type };
 }
 
-function openHistory(source: string | Uint8Array): { isJepsen: boolean; records: Iterable<HistoryField> } {
+/** @throws As `parseHistory`. */
+export function openHistory(source: string | Uint8Array): HistoryFile {
   const bytes = utf8Of(typeof source === 'string' ? encode(source) : unpacked(source));
   const [first] = fieldsOf(bytes);
-  return { isJepsen: first !== undefined && isJepsenEvent(first), records: fieldsOf(bytes) };
+  return first !== undefined && isJepsenEvent(first)
+    ? { format: 'jepsen', operations: jepsenOperations(fieldsOf(bytes)) }
+    : { format: 'own', records: fieldsOf(bytes) };
 }
 
 function* fieldsOf(bytes: Uint8Array): Generator<HistoryField> {

@@ -64,9 +64,12 @@ function clientEvents(records: Iterable<HistoryField>): JepsenEvent[] {
   const events: JepsenEvent[] = [];
   let position = -1;
   let lastIndex = -1;
+  let hasProcesses: boolean | undefined;
   for (const at of records) {
     position++;
-    const process = at.get('process').process();
+    // Elle's histories may leave out `:process`. They then have only one.
+    hasProcesses ??= at.has('process');
+    const process = hasProcesses || at.has('process') ? at.get('process').process() : 0;
     if (typeof process === 'string' && /^\s*:?nemesis\s*$/i.test(process)) continue;
     const type = at.get('type').oneOf(['invoke', 'ok', 'fail', 'info'] as const);
     // Jepsen writes -1 for an index or a time that it does not know.

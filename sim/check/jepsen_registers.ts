@@ -110,7 +110,7 @@ function casOf(key: string, values: HistoryField): Op {
   return { type: 'transaction', guards: [{ key, expected }], steps: [{ type: 'delete', key }] };
 }
 
-interface MicroOperation {
+export interface MicroOperation {
   readonly type: 'read' | 'write' | 'append';
   readonly key: string;
   readonly value: HistoryField;
@@ -119,11 +119,11 @@ interface MicroOperation {
 const MICRO_TYPES = { r: 'read', read: 'read', w: 'write', write: 'write', append: 'append' } as const;
 
 /** With the answers, if the transaction completed. */
-function microOperationsOf({ invocation, completion }: JepsenOperation): MicroOperation[] {
-  if (completion === null) return parseMicroOperations(invocation.get('value'));
-  const answered = parseMicroOperations(completion.get('value'));
+export function microOperationsOf({ invocation, completion }: JepsenOperation): MicroOperation[] {
+  if (completion === null) return parseMicroOperations(invocation.get('value'), 'invocation');
+  const answered = parseMicroOperations(completion.get('value'), 'completion');
   const invoked = invocation.optional('value');
-  const asked = invoked === null ? answered : parseMicroOperations(invoked);
+  const asked = invoked === null ? answered : parseMicroOperations(invoked, 'invocation');
   const isAnswerTo = ({ type, key, value }: MicroOperation, at: number): boolean =>
     type === answered[at].type &&
     key === answered[at].key &&
@@ -133,16 +133,15 @@ function microOperationsOf({ invocation, completion }: JepsenOperation): MicroOp
   return answered;
 }
 
-function parseMicroOperations(list: HistoryField): MicroOperation[] {
+function parseMicroOperations(list: HistoryField, event: 'invocation' | 'completion'): MicroOperation[] {
   return list.list((at) => {
     const parts = at.isList ? at.list((one) => one) : [];
-    if (parts.length !== 3) at.refuse('is no micro-operation [f key value]');
-    const [f, key, value] = parts;
-    return {
-      type: MICRO_TYPES[f.oneOf(['r', 'w', 'append', 'read', 'write'] as const)],
-      key: key.stored(),
-      value,
-    };
+    const [f, key, value = at] = parts;
+    const type = f && MICRO_TYPES[f.oneOf(['r', 'w', 'append', 'read', 'write'] as const)];
+    // Nothing uses the value of a read's invocation, and Elle lets it be left out.
+    const isShortRead = parts.length === 2 && type === 'read' && event === 'invocation';
+    if (parts.length !== 3 && !isShortRead) at.refuse('is no micro-operation [f key value]');
+    return { type, key: key.stored(), value };
   });
 }
 

@@ -82,7 +82,8 @@ export function expectModel(model: unknown): asserts model is Model {
   }
 }
 
-function expectCall(call: ModelCall, at: number): void {
+/** @throws ModelError */
+export function expectCall(call: ModelCall, at: number): void {
   const problem = problemOf(call);
   if (problem !== null) throw new ModelError(`calls[${at}].${problem}`);
 }

@@ -85,7 +85,7 @@ function simplestFirst(configurations: readonly Configuration[]): Configuration[
   return configurations.toSorted((a, b) => a.usedCount - b.usedCount || a.early.length - b.early.length);
 }
 
-function timesOf(call: ModelCall): [called: string, returned: string] {
+export function timesOf(call: ModelCall): [called: string, returned: string] {
   const times = call.written ?? call;
   return [String(times.call), call.result.type === 'unknown' ? 'unknown' : String(times.return)];
 }

@@ -25,7 +25,7 @@ const COMMANDS: Readonly<Record<string, Entry>> = {
     load: async () => (await import('./shrink.ts')).shrinkCommand,
   },
   check: {
-    what: 'check whether a history in a file is linearizable',
+    what: 'check a history in a file for linearizability, or for anomalies of transactions',
     load: async () => (await import('../check/command.ts')).checkCommand,
   },
   replay: {

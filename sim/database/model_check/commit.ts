@@ -32,7 +32,8 @@ import {
   TwoPhaseCommit,
 } from '../../../src/server/cluster/transactions/two_phase_commit.ts';
 import type { NodeOptions } from '../../../src/server/options/node_options.ts';
-import { type AppendTransaction, checkAppends, WORD_END } from '../../check/append_history.ts';
+import { checkListAppend } from '../../check/list_append/check_list_append.ts';
+import type { ListCall } from '../../check/list_append/types.ts';
 
 export interface CommitBounds {
   readonly transactions: number;
@@ -61,6 +62,7 @@ type Step = readonly [name: string, take: () => void];
 
 /** One key in each of two shards. */
 const KEYS = ['a', 'b'].toSorted((a, b) => slotOf(utf8(a)) - slotOf(utf8(b)));
+const READS = KEYS.map((key) => ['read', key] as const);
 const ATTEMPTS = 2;
 const NOTHING_STORED = {
   peek: () => null,
@@ -86,7 +88,7 @@ export function checkCommit(bounds: CommitBounds): CommitResult {
       const steps = model.steps();
       const what = model.problem(steps.length === 0);
       if (what !== null) return { states: seen.size, endings, violation: { what, path: names } };
-      if (steps.length === 0) endings[model.values[0].split(WORD_END).length - 1]++;
+      if (steps.length === 0) endings[wordsOf(model.values[0]).length]++;
       if (steps.length === 0) break;
       for (let choice = 1; choice < steps.length; choice++) paths.push([...path, choice]);
       names.push(model.take(steps[0]));
@@ -98,7 +100,9 @@ export function checkCommit(bounds: CommitBounds): CommitResult {
 class CommitModel {
   readonly #machines = new Map<Shard, StateMachine>();
   readonly #map: ShardMap;
-  readonly #history: AppendTransaction[] = [];
+  readonly #history: ListCall[] = [];
+  /** The first answer to an append that does not fit what its transaction read. */
+  #wrongLength: string | null = null;
   #letters: Letter[] = [];
   /** What each coordinator and each recovery has been answered, which decides its state. */
   readonly #heard = new Map<string, string[]>();
@@ -190,21 +194,19 @@ class CommitModel {
       return 'a deadlock';
     if (!isOver) return null;
     if (this.#letters.length > 0) return 'a request waits for ever';
-    const { values } = this;
-    return checkAppends(this.#history, new Map(KEYS.map((key, at) => [key, values[at]])));
+    const result = { type: 'ok', value: this.values.map(wordsOf) } as const;
+    const verdict = checkListAppend([
+      ...this.#history,
+      { process: 'end', call: 2, return: 3, op: READS, result },
+    ]);
+    return verdict.type === 'invalid' ? verdict.message : this.#wrongLength;
   }
 
   /** Reads both keys, and appends to both. */
   #begin(id: number): void {
-    const [name, word] = [`transaction ${id}`, `${id}${WORD_END}`];
-    const recorded: AppendTransaction = {
-      name,
-      startUs: 0,
-      endUs: 1,
-      outcome: 'unknown',
-      appends: KEYS.map((key) => ({ key, word })),
-      reads: [],
-    };
+    const [name, word] = [`transaction ${id}`, `${id};`];
+    const op = [...READS, ...KEYS.map((key) => ['append', key, word] as const)];
+    const recorded: ListCall = { process: id, call: 0, return: 1, op, result: { type: 'unknown' } };
     this.#history.push(recorded);
     const places = KEYS.map((key) => ({ bucket: DEFAULT_BUCKET, key: utf8(key) }));
     const success = [
@@ -225,13 +227,13 @@ class CommitModel {
     const requests = [{ type: 'transaction', guards: [], success, failure: [] }] as const;
     const requester = { waitingSinceMs: 0, hasGivenUp: false };
     const member = new RoundMember({ requests, requester }, new LockSet(this.#map), 0, ([result]) => {
-      if (result.type === 'error' && result.code !== 'unknown') recorded.outcome = 'refused';
+      if (result.type === 'error' && result.code !== 'unknown') recorded.result = { type: 'fail' };
       if (result.type !== 'transaction') return;
-      recorded.outcome = 'done';
-      for (const [at, key] of KEYS.entries()) {
-        recorded.reads.push({ key, value: fromUtf8(bytesOf(result.results[at]) ?? new Uint8Array(0)) });
-        recorded.appends[at].length = countOf(result.results[KEYS.length + at]);
-      }
+      const values = KEYS.map((_key, at) => fromUtf8(bytesOf(result.results[at]) ?? new Uint8Array(0)));
+      const lengths = result.results.slice(KEYS.length).map(countOf);
+      recorded.result = { type: 'ok', value: [...values.map(wordsOf), ...lengths] };
+      if (values.some((value, at) => lengths[at] !== value.length + word.length))
+        this.#wrongLength ??= `${name} read ${JSON.stringify(values)}, but its appends answered the lengths ${lengths}`;
     });
     member.needsShards = true;
     member.locks.addKeys(places);
@@ -333,6 +335,11 @@ function* runRounds(parts: RoundParts, member: RoundMember): Task<void> {
     const failure = yield* new Round(parts, {} as RoundHost, [member]).run();
     if (failure !== null && (failure !== AGAIN || ++member.failures === ATTEMPTS)) member.answer([failure]);
   }
+}
+
+/** Each word ends with a semicolon, unless the value is torn. */
+function wordsOf(value: string): string[] {
+  return value.match(/[^;]*;|[^;]+/g) ?? [];
 }
 
 function describe({ sender, shard, write }: Letter): string {

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { checkCalls } from '../../../sim/check/check_calls.ts';
 import { parseHistory, parseModelHistory } from '../../../sim/check/history_file.ts';
 import { checkModel, type Model } from '../../../sim/check/own_model.ts';
+import { UsageError } from '../../../sim/cli/arguments.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { runCheck } from './run_check.ts';
 
@@ -88,7 +89,10 @@ describe("Jepsen's histories", () => {
     [
       'elements do not run together',
       1,
-      [...done('txn', '[[:append 1 1] [:append 1 2]]'), ...done('txn', '[[:r 1 nil]]', '[[:r 1 ["1][2"]]]')],
+      [
+        ...done('txn', '[[:w 2 1] [:append 1 1] [:append 1 2]]'),
+        ...done('txn', '[[:r 1 nil]]', '[[:r 1 ["1][2"]]]'),
+      ],
     ],
     [
       'a transaction is atomic',
@@ -164,6 +168,14 @@ describe("Jepsen's histories", () => {
     });
   });
 
+  it('need no :process, and no value in the invocation of a read', async () => {
+    const text = edn(...done('txn', '[[:append :x 1] [:r :x]]', '[[:append :x 1] [:r :x [1]]]'));
+    expect(await runCheck(text.replaceAll(':process 0,', ''))).toMatchObject({ code: 0 });
+    expect((await runCheck(text.replace(':process 0, :type :ok', ':type :ok'))).output).toBe(
+      'f: line 2: process is missing\n',
+    );
+  });
+
   it('are refused with the number of the record if they are on one line', async () => {
     const text = edn(...WRITE, WRITE[1]).replaceAll('\n', '');
     expect((await runCheck(`[${text}]`)).output).toMatch(/^f: line 1, record 3: process 0 completes/);
@@ -171,7 +183,11 @@ describe("Jepsen's histories", () => {
 
   it('show the end of a long list', async () => {
     const appends = Array.from({ length: 20 }, (_none, at) => done('txn', `[[:append :x ${at}]]`));
-    const { output } = await runCheck(edn(...appends.flat(), ...done('txn', '[[:r :x nil]]')));
+    const { output } = await runCheck(
+      edn(...appends.flat(), ...done('txn', '[[:r :x nil]]')),
+      '--order',
+      'program',
+    );
     expect(output).toMatch(/could only have been: x = \.\.\..*\[18\]\[19\]\n/);
   });
 
@@ -207,5 +223,52 @@ describe("Jepsen's histories", () => {
       goodCount += Number(isGood);
     }
     expect(Math.min(goodCount, 150 - goodCount)).toBeGreaterThan(25);
+  });
+});
+
+describe('list-append histories', () => {
+  const APPEND = done('txn', '[[:append :x 1]]');
+  const readX = (list: string): string[] => done('txn', '[[:r :x nil]]', `[[:r :x ${list}]]`);
+
+  it.each<[string[], string[], number, string]>([
+    [[...APPEND, ...readX('[1]')], [], 0, 'strict-serializable: 2 transactions\n'],
+    [[...APPEND, ...readX('nil')], [], 1, 'not strict-serializable\nG-single-process'],
+    [[...APPEND, ...readX('nil')], ['--level', 'serializable'], 0, 'serializable: 2 transactions\n'],
+    [
+      [...done('txn', '[[:append :x 1]]', 'nil', 'fail'), ...readX('[1]')],
+      [],
+      1,
+      'not strict-serializable\nG1a',
+    ],
+    [[...done('txn', '[[:append :x 1]]', 'nil', 'info'), ...readX('[1]')], [], 0, 'strict-serializable'],
+    [[...APPEND, ...APPEND, ...readX('[1 1]')], [], 0, 'linearizable: 3 operations'],
+    [[...APPEND, ...readX('1')], [], 2, 'f: line 4: value[0][2] is not a list: 1'],
+    [done('txn', '[[:append :x 1]]', 'nil', 'info'), [], 2, 'f: no operation succeeded'],
+  ])('%j with %j exit with %i', async (events, options, code, start) => {
+    const { code: found, output } = await runCheck(edn(...events), ...options);
+    expect([found, output.slice(0, start.length)]).toEqual([code, start]);
+  });
+
+  it.each<[string, string]>([
+    ['line 4: value[0][2] was appended to the key x in line 1 too', edn(...APPEND, ...APPEND)],
+    ['line 2: value[0][2] is written, but a list-append history', edn(...done('txn', '[[:w :x 1]]'))],
+    ['line 1: a list-append history has only :txn, but no :write', edn(...WRITE)],
+    ['line 2: value[0][2] is null', edn(...done('txn', '[[:append :x nil]]'))],
+    ['line 2: value[0] is no micro-operation', edn(...done('txn', '[[:r :x]]'))],
+    ["line 1: is no event of Jepsen's", '{"process":0,"call":1}'],
+    ['the history holds no operation', ''],
+  ])('are refused with --level: %s', async (message, text) => {
+    expect(await runCheck(text, '--level', 'serializable')).toEqual({
+      code: 2,
+      output: expect.stringContaining(`f: ${message}`),
+    });
+  });
+
+  it.each([
+    ['--level', 'linearizable'],
+    ['--level', 'serializable', '--order', 'program'],
+    ['--level', 'serializable', '--model', 'm.mjs'],
+  ])('do not take %s %s %s', async (...options) => {
+    await expect(runCheck(edn(...APPEND), ...options)).rejects.toThrow(UsageError);
   });
 });
