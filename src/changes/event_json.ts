@@ -156,11 +156,13 @@ export class LineEncoder implements EventEncoder {
   /** It writes what `add` does for that event, in half of the time. */
   addSet(event: PlainSet): void {
     const { set, before } = event;
+    const { payload, keyStart, keyEnd } = set;
+    const view = set.view ?? this.#key.viewOf(payload);
     this.#bytes(this.#setHeads[before === null ? 0 : 1].of(event));
-    this.#field(this.#key, set.payload, set.keyStart, set.keyEnd);
+    this.#field(this.#key, payload, keyStart, keyEnd, view);
     this.#bytes(PLAIN_WRITE);
     if (before !== null) this.#field(this.#before, before.bytes, before.start, before.end);
-    this.#field(this.#after, set.payload, set.keyEnd, set.payload.length, this.#key);
+    this.#field(this.#after, payload, keyEnd, payload.length, view);
     this.#ascii('}\n');
   }
 
@@ -198,14 +200,14 @@ export class LineEncoder implements EventEncoder {
     return piece;
   }
 
-  /** @param viewer A field that has just had the same bytes. */
-  #field(field: Field, bytes: Uint8Array, start = 0, end = bytes.length, viewer = field): void {
+  /** @param view Of the whole buffer of `bytes`. */
+  #field(field: Field, bytes: Uint8Array, start = 0, end = bytes.length, view = field.viewOf(bytes)): void {
     const [opening, length] = [field.opening, end - start];
     if (length <= LOOP_BYTES_MAX) {
       const buffer = this.#reserve(opening.byteLength + length + 1);
       copyWords(this.#view, this.#length, opening, 0, opening.byteLength);
       const at = this.#length + opening.byteLength;
-      if (copyIfPlain(this.#view, at, viewer.viewOf(bytes), bytes.byteOffset + start, length)) {
+      if (copyIfPlain(this.#view, at, view, bytes.byteOffset + start, length)) {
         buffer[at + length] = QUOTE;
         this.#length = at + length + 1;
         return;

@@ -396,9 +396,12 @@ export class StateMachine {
       const index = this.#keys.revision;
       let key: Uint8Array;
       if (write instanceof SetInPayload) {
-        const { bucket, payload, keyStart, keyEnd } = write;
+        const { bucket, payload, keyStart, keyEnd, view } = write;
         key = lentStoreKey(bucket, payload, keyStart, keyEnd);
-        store.put(key, encodeStoredRange(payload, keyEnd, payload.length, index, NEVER));
+        store.put(
+          key,
+          encodeStoredRange(payload, keyEnd, payload.length, index, NEVER, view, payload.byteOffset),
+        );
       } else {
         key = lentStoreKey(write.bucket, write.key, 0, write.key.length);
         store.put(key, encodeStored(write.value, index, NEVER));

@@ -40,6 +40,8 @@ const LINK = 4;
 const VERSION = 5;
 const WORD_BYTES = 4;
 const WORD_SHIFT = 2;
+/** A line of the processor's cache. */
+const LINE_WORDS = 16;
 /** The head node, which has no key. Address 0 means "no node". */
 const HEAD = 1;
 const KIND_SHIFT = 24;
@@ -428,6 +430,19 @@ export class Memtable implements NodeKeys {
     if (!this.#hasKey(node, key)) return 0;
     this.#newest.set(hash, node);
     return node;
+  }
+
+  /** See `Store.prefetch`. The result only keeps the compiler from dropping the reads. */
+  prefetch(hashes: readonly number[]): number {
+    const words = this.#words;
+    let sum = 0;
+    for (const hash of hashes) sum ^= Number(this.#filter.mayHold(hash)) ^ this.#newest.get(hash);
+    for (const hash of hashes) {
+      const node = this.#newest.get(hash);
+      sum ^= words[node] ^ words[node + LINE_WORDS] ^ words[node + 2 * LINE_WORDS];
+    }
+    for (const hash of hashes) sum ^= words[words[this.#newest.get(hash) + VERSION] + VERSION];
+    return sum;
   }
 
   #hasKey(node: number, key: Uint8Array): boolean {

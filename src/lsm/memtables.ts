@@ -78,6 +78,8 @@ export class Memtables implements ByHandle {
   #appliedIndex: Index;
   #closedIndex: Index;
   writtenBytes = 0;
+  /** Nobody reads it. See `Memtable.prefetch`. */
+  prefetched = 0;
   /** Ranges known to hold no values, and ranges known to hold only expired values. */
   readonly #withoutValues = new EmptyRanges();
   readonly #withoutLive = new EmptyRanges();
@@ -314,6 +316,11 @@ export class Memtables implements ByHandle {
   findFlushed(key: Uint8Array, place: ValuePlace, hash: number): Lookup {
     const spare = this.#isSpareLatest ? this.#spare : null;
     return spare === null ? 'nothing' : findInMemtable(spare, key, this.visible, place, hash);
+  }
+
+  /** See `Store.prefetch`. */
+  prefetch(hashes: readonly number[]): void {
+    this.prefetched = this.#active.prefetch(hashes);
   }
 
   /** The store is closed. */

@@ -317,6 +317,14 @@ export class Store implements StoreEvents {
     return finishLookup(found, this.#tables.version, key, visible, this.#reads, place, hash);
   }
 
+  /**
+   * Loads into the processor's cache what reads and writes of these keys will need. One after the other, each would wait for the
+   * memory several times. @param hashes The keys' `hashKey`.
+   */
+  prefetch(hashes: readonly number[]): void {
+    this.#memtables.prefetch(hashes);
+  }
+
   has(key: Uint8Array): boolean {
     const hash = hashKey(key);
     return (this.#memtables.cached(key, hash) ?? this.#findAt(key, this.#memtables.visible, hash)) !== null;

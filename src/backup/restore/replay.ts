@@ -31,8 +31,9 @@ import { type HeldTables, Store, type StoreOptions } from '../../lsm/store.ts';
 import { readState, tablePath } from '../../lsm/store_files.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
 import { GROUP, writeManifest } from '../../tools/inspect/new_store.ts';
-import { EntryCursor, type EntryRun } from '../../wire/backup/history_transfer.ts';
+import type { EntryRun } from '../../wire/backup/history_transfer.ts';
 import { titleOf } from '../cluster/log_reader.ts';
+import { EntriesAhead } from './entries_ahead.ts';
 import { portableSettings, SETTINGS_KEY } from './restored_shards.ts';
 import { type GroupTables, writeStore } from './store_writing.ts';
 
@@ -144,9 +145,8 @@ export class Replay {
       throw new EnvelopeError('DAMAGED_OBJECT', `${address} does not continue the log of ${titleOf(group)}`);
     const { store, machine } = found;
     const { watcher } = this.#options;
-    for (const cursor = new EntryCursor(entries, firstIndex); cursor.next();) {
-      if (cursor.index <= store.appliedIndex) continue;
-      const entry = cursor.entry();
+    const ahead = new EntriesAhead({ firstIndex, entries }, store);
+    for (let entry = ahead.next(); entry !== null; entry = ahead.next()) {
       if (!store.writable) yield* this.#awaitWritable(store);
       else if (entry.index % ENTRIES_PER_STEP === 0 || this.#stepBytes >= BYTES_PER_STEP) {
         this.#stepBytes = 0;
@@ -155,7 +155,7 @@ export class Replay {
       if (this.#failure !== null) throw this.#failure;
       const { index, kind, payload } = entry;
       if (kind === EntryKind.Command) {
-        const timed = decodeToApply(payload);
+        const timed = ahead.decoded ?? decodeToApply(payload);
         if (
           !isWork(timed) &&
           timed.write.type === 'shard-split' &&

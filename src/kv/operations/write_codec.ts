@@ -143,13 +143,22 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
 
 /** Like `decodeWriteInSlices`, for a write that is only applied. */
 export function decodeToApply(bytes: Uint8Array): TimedWrite | Work<TimedWrite> {
-  if (opCodeIn(bytes) !== OpCode.Set) return decodeWriteInSlices(bytes);
+  return decodeSet(bytes, null) ?? decodeWriteInSlices(bytes);
+}
+
+export interface TimedSet extends TimedWrite {
+  readonly write: SetInPayload;
+}
+
+/** Returns null for any other write. @param view See `SetInPayload`. */
+export function decodeSet(bytes: Uint8Array, view: DataView | null): TimedSet | null {
+  if (opCodeIn(bytes) !== OpCode.Set) return null;
   const reader = new VarintReader(bytes, afterOrigin(bytes));
   const timeMs = readTime(reader);
   const bucket = readBucket(bytes, reader);
   const length = reader.read();
   if (length < 0 || reader.offset + length > bytes.length) throw malformed('a field is cut short');
-  return { timeMs, write: new SetInPayload(bucket, bytes, reader.offset, reader.offset + length) };
+  return { timeMs, write: new SetInPayload(bucket, bytes, reader.offset, reader.offset + length, view) };
 }
 
 function decodeOther(bytes: Uint8Array, reader: VarintReader, timeMs: number): TimedWrite {

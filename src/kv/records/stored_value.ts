@@ -187,7 +187,7 @@ export function encodeStored(value: Uint8Array, revision: Index, expiresAtMs: nu
 /**
  * Like `encodeStored` of `source[start, end)`.
  *
- * @param view A view of `source`. It makes copying short values faster.
+ * @param view Has `source` from `viewAt` on. It makes copying short values faster.
  */
 export function encodeStoredRange(
   source: Uint8Array,
@@ -196,12 +196,14 @@ export function encodeStoredRange(
   revision: Index,
   expiresAtMs: number,
   view: DataView | null = null,
+  viewAt = 0,
 ): Uint8Array {
   const length = end - start;
   const size = HEADER_BYTES_MAX + length;
   const bytes = size <= SCRATCH_BYTES ? scratch : longScratch.lend(size);
   let at = writePlainHeader(bytes, revision, expiresAtMs);
-  if (view !== null && length <= WORDS_BYTES_MAX) copyWords(scratchView, at, view, start, end);
+  if (view !== null && length <= WORDS_BYTES_MAX)
+    copyWords(scratchView, at, view, viewAt + start, viewAt + end);
   else copyRange(bytes, at, source, start, end);
   at += length;
   if (bytes !== scratch) return bytes.subarray(0, at);

@@ -6,12 +6,21 @@ export class SetInPayload {
   readonly keyStart: number;
   /** The value is the rest. */
   readonly keyEnd: number;
+  /** Of the payload's whole buffer, if the caller has one for many entries. It makes copying faster. */
+  readonly view: DataView | null;
 
-  constructor(bucket: string, payload: Uint8Array, keyStart: number, keyEnd: number) {
+  constructor(
+    bucket: string,
+    payload: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+    view: DataView | null = null,
+  ) {
     this.bucket = bucket;
     this.payload = payload;
     this.keyStart = keyStart;
     this.keyEnd = keyEnd;
+    this.view = view;
   }
 
   get key(): Uint8Array {
