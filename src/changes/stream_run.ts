@@ -71,6 +71,7 @@ export class StreamRun {
     const onMoment = target.onMoment?.bind(target);
     const sink: Sink = {
       encoder: target.encoder,
+      showsState: target.showsState,
       write: (events) => this.#untilAborted(target.write(events)),
       ...(onMoment && { onMoment: (view) => this.#untilAborted(onMoment(view)) }),
       confirm: () => this.#untilAborted(target.confirm()),

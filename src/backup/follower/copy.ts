@@ -7,16 +7,19 @@
  * - `base`: downloads, until the first checkpoint.
  */
 
+import { addTo } from '../../base/add_to.ts';
 import { assert } from '../../base/assert.ts';
 import { size } from '../../base/sizes.ts';
 import { DIRECTORIES, removeInSteps } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
-import type { Index } from '../../log/entry.ts';
+import type { GroupId, Index } from '../../log/entry.ts';
+import type { EntryRun } from '../../wire/backup/history_transfer.ts';
 import { SPAN_BREAK_MS } from '../history/outline.ts';
 import { Replay, type ReplayOptions } from '../restore/replay.ts';
 import type { GroupTables } from '../restore/store_writing.ts';
 import type { Waits } from '../waits.ts';
+import { Backlog, STEP_BYTES } from './backlog.ts';
 import { type Checkpoint, keepOnly, linkTables, writeCheckpoint } from './checkpoint.ts';
 import { type LogStart, MomentLog, type Reached } from './moment_log.ts';
 
@@ -116,9 +119,14 @@ export class Copy {
     return openOnLinks(this.#options.disk, this.replay, from, groups);
   }
 
-  /** Applies the next stored moment. After a full disk, another call goes on. @param address Names the source in an error. */
-  *applyMoment(address: string): Steps<Reached> {
+  /**
+   * Applies the next stored moment. After a full disk, another call goes on.
+   * @param address Names the source in an error.
+   * @param onWhole Runs at the whole states inside a long moment (`backlog.ts`).
+   */
+  *applyMoment(address: string, onWhole?: () => Steps<void>): Steps<Reached> {
     assert(this.hasStoredMoments, 'only a whole and durable moment is applied');
+    if (onWhole !== undefined && this.#isAtMoment) yield* this.#applyBacklog(address, onWhole);
     for (;;) {
       const record = this.log.read(this.#index + 1);
       if ('moment' in record) {
@@ -133,6 +141,23 @@ export class Copy {
       this.#index++;
       this.appliedBytes += record.run.entries.length;
     }
+  }
+
+  /** Applies the runs of the next moment, if they are many and of several groups. */
+  *#applyBacklog(address: string, onWhole: () => Steps<void>): Steps<void> {
+    const runs = new Map<GroupId, Index[]>();
+    let [index, bytes] = [this.#index, 0];
+    for (let record = this.log.read(index + 1); 'run' in record; record = this.log.read(index + 1)) {
+      addTo(runs, record.run.group, ++index);
+      bytes += record.run.entries.length;
+      if (bytes > STEP_BYTES.value) yield null;
+    }
+    if (runs.size < 2 || bytes <= STEP_BYTES.value) return;
+    const read = (number: Index): EntryRun => (this.log.read(number) as { readonly run: EntryRun }).run;
+    this.#isAtMoment = false;
+    yield* new Backlog({ replay: this.replay, runs, read, address, onWhole }).apply();
+    this.#index = index;
+    this.appliedBytes += bytes;
   }
 
   /** A copy without a checkpoint does not outlive its process, so it needs no record that it has applied. */

@@ -155,15 +155,16 @@ export class Follower {
   /**
    * Applies one moment. While nothing is written, only the time advances. After an error it may be called again, and goes on if
    * the cause is gone.
+   * @param onWhole Runs at the whole states inside a long moment (`backlog.ts`).
    * @returns `none` if no moment has come in time.
    * @throws what needs a person: EnvelopeError `WRONG_KEY`, `DAMAGED_OBJECT`, `OTHER_HISTORY`, `DIVERGED`, `STORE_REFUSED`,
    * `REPLY`; CorruptionError, DiskError
    */
-  *next(waitMs = Number.POSITIVE_INFINITY): Steps<'moment' | 'none' | Gap> {
+  *next(waitMs = Number.POSITIVE_INFINITY, onWhole?: () => Steps<void>): Steps<'moment' | 'none' | Gap> {
     assert(this.#copy !== null, 'a follower applies moments to a base');
     this.#throwUnreported();
     this.#isWaitEnded = false;
-    return yield* this.#advance(this.#copy, waitMs, 0, () => this.#isWaitEnded);
+    return yield* this.#advance(this.#copy, waitMs, 0, () => this.#isWaitEnded, onWhole);
   }
 
   /** Makes a running `next` return without waiting for a moment. */
@@ -389,6 +390,7 @@ export class Follower {
     waitMs: number,
     goalMs: number,
     isEnded = () => false,
+    onWhole?: () => Steps<void>,
   ): Steps<'moment' | 'none' | Gap> {
     const { clock, source } = this.#options;
     const currentAtMs = (): number => this.#currentAtMs(copy) ?? 0;
@@ -410,7 +412,7 @@ export class Follower {
     yield null;
     this.#assertOpen();
     if (copy.hasStoredMoments) {
-      this.#noteCatchingUp((yield* copy.applyMoment(source.address)).timeMs, goalMs);
+      this.#noteCatchingUp((yield* copy.applyMoment(source.address, onWhole)).timeMs, goalMs);
       this.#waits.wake();
       return 'moment';
     }

@@ -73,7 +73,7 @@ export function linesNamed(lines: readonly Line[], name: string): Line[] {
 }
 
 /** Rises with each entry. It is no count, since a restore skips indices, and it may then be above 2^53. */
-export function sumOfIndices(positions: readonly Position[]): bigint {
+export function sumOfIndices(positions: readonly Pick<Position, 'index'>[]): bigint {
   return positions.reduce((sum, { index }) => sum + BigInt(index), 0n);
 }
 

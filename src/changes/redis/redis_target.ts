@@ -7,8 +7,8 @@
  * Redis expires keys by itself. It lags, so a later event may change a collection that it has let expire. That key is **owed**: its
  * events are skipped, and it is written whole at the next moment.
  *
- * After an outage, the events up to the next moment may be too many for one MULTI. The transactions across shards are then
- * **deferred**: their keys are owed, and so are those of each later transaction that writes an owed key.
+ * After a restart with owed keys, or if the events up to the next moment are too many for one MULTI, the transactions across shards
+ * are **deferred**: their keys are owed, and so are those of each later transaction that writes an owed key.
  */
 
 import { size } from '../../base/sizes.ts';
@@ -70,6 +70,7 @@ const OMISSIONS_SHOWN = 100;
 const LASTING = -1;
 
 export class RedisTarget implements Target {
+  readonly showsState = true;
   /** How many commands Redis has refused in this run. */
   refusals = 0;
   readonly #options: RedisOptions;

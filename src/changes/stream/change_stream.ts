@@ -42,6 +42,8 @@ export interface Sink {
   write(events: readonly StreamEvent[]): Steps<void>;
   /** It has all events up to a moment. That is at least each second, and before each `confirm` after the snapshot. */
   onMoment?(view: MomentView): Steps<void>;
+  /** It shows transactions only whole, so `onMoment` also gets the whole states inside a long moment. */
+  readonly showsState?: boolean | undefined;
   /** Returns once all written events are durable. After a crash, the sink may get all events since then again. */
   confirm(): Steps<void>;
 }
@@ -194,6 +196,11 @@ export class ChangeStream {
     yield* sink.onMoment(new MomentView(replay, moment, filter));
   }
 
+  *#showWholeState(): Steps<void> {
+    yield* this.#deriver.flush();
+    yield* this.#showMoment();
+  }
+
   /** @param checkpoint Runs only if the position is the follower's. */
   *#savePosition(checkpoint: Steps<void>): Steps<void> {
     yield* this.#options.sink.confirm();
@@ -226,7 +233,10 @@ export class ChangeStream {
     if (this.#switching !== null) return yield* this.#switch(this.#switching, replay, moment);
     if (this.#cursor === null) {
       this.#deriver.history = moment.history;
-      const outcome = yield* follower.next(waitMs);
+      const outcome = yield* follower.next(
+        waitMs,
+        this.#options.sink.showsState ? () => this.#showWholeState() : undefined,
+      );
       yield* this.#deriver.flush();
       return outcome;
     }

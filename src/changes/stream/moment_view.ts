@@ -59,10 +59,12 @@ export class MomentView {
   readonly #groups: Map<GroupId, Group>;
   #isEnded: boolean;
 
+  /** @param moment The replay may be at a later whole state (`backlog.ts`). */
   constructor(replay: Replay, moment: Reached, filter: ChangeFilter) {
     this.history = moment.history;
-    this.progress = sumOfIndices(moment.positions);
-    this.positions = new Map(moment.positions.map(({ group, index }) => [shardOfGroup(group), index]));
+    const positions = [...replay.groups].map(([group, { store }]) => ({ group, index: store.appliedIndex }));
+    this.progress = sumOfIndices(positions);
+    this.positions = new Map(positions.map(({ group, index }) => [shardOfGroup(group), index]));
     this.#moment = moment;
     this.#batch = new EventBatch(filter, []);
     this.#finishes = decidedFinishes(replay);

@@ -47,6 +47,7 @@ export class GivenEvents {
         events.forEach(note);
         return target.write(events);
       },
+      showsState: target.showsState,
       ...(target.onMoment && { onMoment: target.onMoment.bind(target) }),
       *confirm() {
         yield* target.confirm();
