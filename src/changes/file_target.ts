@@ -107,7 +107,7 @@ export class FileTarget implements Target {
 
   *#prepare(): Steps<void> {
     const file = this.#file;
-    yield* cutAfterLastLine(file, yield* firstZeroIn(file, this.#confirmedBytes ?? file.size()));
+    yield* cutAfterLastLine(file, yield* rewriteUpToZero(file, this.#confirmedBytes ?? file.size()));
     yield (done) => file.syncName(done);
     yield* this.confirm();
   }
@@ -154,11 +154,16 @@ export class FileTarget implements Target {
   }
 }
 
-/** Returns the file's size if there is none. No line has a zero. */
-function* firstZeroIn(file: SharedFile, from: number): Steps<number> {
+/**
+ * Writes the unconfirmed bytes again, since the last run may have been killed in a sync that failed.
+ * @returns the place of the first zero, or else the file's size. No line has a zero.
+ */
+function* rewriteUpToZero(file: SharedFile, from: number): Steps<number> {
   const size = file.size();
   for (let start = from; start < size; start += SEARCH_BYTES.value) {
-    const found = toBuffer(file.read(start, Math.min(SEARCH_BYTES.value, size - start))).indexOf(0);
+    const bytes = file.read(start, Math.min(SEARCH_BYTES.value, size - start));
+    const found = toBuffer(bytes).indexOf(0);
+    file.rewrite(start, bytes);
     if (found >= 0) {
       sometimes('a power cut has left zeros in a file of events');
       return start + found;

@@ -17,6 +17,8 @@ export interface SharedFile {
   read(offset: number, length: number): Uint8Array;
   /** One at a time. The bytes must not change until `done`. After an error, any part may have been written. */
   append(bytes: Uint8Array, done: Done): void;
+  /** Writes bytes that the file has there already. After a failed sync, the kernel may show bytes that no later sync stores. */
+  rewrite(offset: number, bytes: Uint8Array): void;
   /** One at a time. It covers the appends that have ended. */
   sync(done: Done): void;
   /** Makes the file's name durable. */

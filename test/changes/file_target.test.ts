@@ -1,5 +1,6 @@
 import { appendFileSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { beforeEach, expect, it } from 'vitest';
+import { DiskError } from '../../src/base/errors.ts';
 import { FileTarget } from '../../src/changes/file_target.ts';
 import { openDirectory } from '../../src/changes/open_directory.ts';
 import type { StreamDirectory } from '../../src/changes/stream_directory.ts';
@@ -20,9 +21,9 @@ beforeEach(async () => {
   return directory.close;
 });
 
-function open(path: string): Promise<FileTarget> {
+function open(path: string, File = NodeSharedFile): Promise<FileTarget> {
   return runToEnd(
-    FileTarget.open(() => new NodeSharedFile(path, directory.disk), { directory, clock: new NodeClock() }),
+    FileTarget.open(() => new File(path, directory.disk), { directory, clock: new NodeClock() }),
   );
 }
 
@@ -45,6 +46,35 @@ it.each([
   await append(path, 2);
   expect(indexesIn(path)).toEqual([1, 2]);
   expect(statSync(path).mode & 0o077).toBe(0);
+});
+
+it('writes the unconfirmed lines again at its start, since their sync may have failed', async () => {
+  const path = `${scratchFolder()}/events`;
+  await append(path, 1);
+  const unconfirmed = `{"id":"${'x'.repeat(200_000)}"}\n`;
+  const whole = readFileSync(path, 'utf8') + unconfirmed;
+  // The kernel shows these lines, and the disk has zeros.
+  appendFileSync(path, Buffer.alloc(unconfirmed.length));
+  class Cached extends NodeSharedFile {
+    override read = (offset: number, length: number) => Buffer.from(whole.slice(offset, offset + length));
+  }
+  (await open(path, Cached)).close();
+  expect(readFileSync(path, 'utf8')).toBe(whole);
+});
+
+it('drops the unconfirmed lines when a sync fails', async () => {
+  const path = `${scratchFolder()}/events`;
+  await append(path, 1);
+  let error: DiskError | null = null;
+  class Failing extends NodeSharedFile {
+    override sync = (done: (error: DiskError | null) => void) => void setImmediate(done, error);
+  }
+  const target = await open(path, Failing);
+  await runToEnd(target.write([sampleEvent(2)]));
+  error = new DiskError('sync', path, 'EIO', 'the disk has failed');
+  await expect(runToEnd(target.confirm())).rejects.toBe(error);
+  target.close();
+  expect(indexesIn(path)).toEqual([1]);
 });
 
 it("cuts nothing off somebody else's file, or one that is being written", async () => {

@@ -1,5 +1,14 @@
 /** The real `SharedFile`. It appends on Node's thread pool, so that the caller can make the next bytes meanwhile. */
-import { type BigIntStats, fdatasync, fstatSync, ftruncateSync, openSync, statSync, write } from 'node:fs';
+import {
+  type BigIntStats,
+  fdatasync,
+  fstatSync,
+  ftruncateSync,
+  openSync,
+  statSync,
+  write,
+  writeSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 import { EnvelopeError } from '../../base/errors.ts';
 import type { Disk } from '../disk.ts';
@@ -43,7 +52,11 @@ export class NodeSharedFile implements SharedFile {
   isNamed(): boolean {
     const { path } = this;
     const named = attempt('exists', path, () => statSync(path, { bigint: true, throwIfNoEntry: false }));
-    return named?.dev === this.#opened.dev && named.ino === this.#opened.ino;
+    return named !== undefined && this.#isThis(named);
+  }
+
+  #isThis({ dev, ino }: BigIntStats): boolean {
+    return dev === this.#opened.dev && ino === this.#opened.ino;
   }
 
   size(): number {
@@ -60,6 +73,19 @@ export class NodeSharedFile implements SharedFile {
       else if (written < bytes.length) this.append(bytes.subarray(written), done);
       else done(null);
     });
+  }
+
+  rewrite(offset: number, bytes: Uint8Array): void {
+    // Linux appends whatever is written to the other descriptor.
+    const fd = attempt('open', this.path, () => openSync(this.path, 'r+'));
+    try {
+      attempt('append', this.path, () => {
+        if (!this.#isThis(fstatSync(fd, { bigint: true }))) return;
+        for (let done = 0; done < bytes.length;) done += writeSync(fd, bytes, done, undefined, offset + done);
+      });
+    } finally {
+      closeQuietly(fd);
+    }
   }
 
   sync(done: Done): void {

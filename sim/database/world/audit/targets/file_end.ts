@@ -109,6 +109,12 @@ export class FileEnd implements End {
           this.#unsynced.add(number);
           done(errorOf(() => file.append(bytes)));
         }),
+      rewrite: (offset) => {
+        const rest = file.view(offset, file.size - offset).slice();
+        this.#unsynced.add(number);
+        file.truncate(offset);
+        file.append(rest);
+      },
       sync: (done) => {
         const covered = appends;
         file.sync((error) => {
