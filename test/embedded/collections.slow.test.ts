@@ -144,10 +144,10 @@ it('reads a long collection in steps, as it was at the call', async () => {
   await settled(rig, set.add(Array.from({ length: 40_000 }, (_none, n) => `${n}`)));
   const members = set.members();
   await settled(rig, set.remove(['1', '4999'], { durability: 'buffered' }));
-  expect(await members).toHaveLength(40_000);
+  expect(await settled(rig, members)).toHaveLength(40_000);
   const interrupted = set.members();
   engine.close(() => {});
-  await expect(interrupted).rejects.toMatchObject({ code: 'CLOSED' });
+  await expect(settled(rig, interrupted)).rejects.toMatchObject({ code: 'CLOSED' });
 });
 
 it('reads an expired key as an empty collection, and refuses another type', async () => {
@@ -177,7 +177,7 @@ it('reads a snapshot as it was taken, through later writes and a compaction', as
   await settled(rig, bucket.set('s').add(['m']));
   rig.pass(2_000_000);
   await settled(rig, new Promise((resolve) => engine.compact(resolve)));
-  expect(await then.list('l').range(0, -1)).toEqual(members);
+  expect(await settled(rig, then.list('l').range(0, -1))).toEqual(members);
   expect((await then.hash('h').scan('0', 10)).items).toEqual(new Map([['f', 'old']]));
   expect(await then.set('s').size()).toBe(0);
   await expect(then.set('brief').size()).rejects.toMatchObject({ code: 'REFUSED' });
