@@ -31,7 +31,7 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     name: 'file-target-keeps-zeros',
     what: 'the file target keeps the lines after the zeros that a power cut has left',
     file: FILE,
-    find: 'yield* firstZeroIn(file, this.#confirmedBytes ?? file.size())',
+    find: 'yield* rewriteUpToZero(file, this.#confirmedBytes ?? file.size())',
     replace: 'file.size()',
   },
   {
