@@ -28,7 +28,9 @@ const ENTRIES = [
   'src/client/index',
   'src/embedded/level/index',
   'src/cli/time_libraries',
+  'src/marks',
   'sim/index',
+  'sim/property/index',
   'sim/cli/lab_tests',
 ];
 
@@ -58,7 +60,7 @@ export async function buildBundles(): Promise<Map<string, string>> {
     cwd: ROOT,
     input: Object.fromEntries(ENTRIES.map((name) => [name, `${name}.ts`])),
     platform: 'node',
-    external: [...Object.keys(peerDependencies), CLONE_ONLY, UNUSED],
+    external: [...Object.keys(peerDependencies).filter((name) => name !== 'fast-check'), CLONE_ONLY, UNUSED],
     resolve: {
       // ES modules let the bundler drop what we do not use.
       mainFields: ['module', 'main'],
@@ -68,7 +70,7 @@ export async function buildBundles(): Promise<Map<string, string>> {
     },
     preserveEntrySignatures: 'allow-extension',
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
-    plugins: [WITHOUT_MARKS, OWN_URLS, PLAIN_REQUIRE, LAZY_LIBRARIES],
+    plugins: [USERS_FAST_CHECK, WITHOUT_MARKS, OWN_URLS, PLAIN_REQUIRE, LAZY_LIBRARIES],
   });
   const { output } = await build.generate({
     format: 'esm',
@@ -116,7 +118,7 @@ function filesOf({ moduleIds }: OutputChunk): string[] {
 
 /** A lab leaves the frames of such bundles out of its stack traces: see `sim/lab/errors.ts`. */
 function isOfLab(id: string): boolean {
-  return /^sim\/(lab|env|cli)\//.test(pathOf(id));
+  return /^sim\/(lab|env|cli|faults|property)\//.test(pathOf(id));
 }
 
 /** From the root, with slashes. */
@@ -145,6 +147,16 @@ function usesOfModules(context: ChunkingContext): Map<string, string> {
   }
   return names;
 }
+
+/** Property tests use the user's fast-check. The simulator's own seeds use a bundled one, since the user may have none. */
+const USERS_FAST_CHECK: Plugin = {
+  name: "the user's fast-check",
+  resolveId: {
+    filter: { id: /^fast-check$/ },
+    handler: (id, importer = '') =>
+      pathOf(importer).startsWith('sim/property/') ? { id, external: true } : null,
+  },
+};
 
 /** Takes the simulator's marks out of `src`: see `src/base/rare.ts`. The simulator's own code keeps them. */
 const WITHOUT_MARKS: Plugin = {

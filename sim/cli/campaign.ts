@@ -135,6 +135,8 @@ export class Campaign {
   readonly #commands = new Map<FailedSeed, string>();
   readonly #undecided: string[] = [];
   readonly #marks = new Map<string, number>();
+  /** The marks of a lab whose conditions were false in some run. */
+  readonly #missedMarks = new Set<string>();
   readonly #times = new Map<string, number[]>();
   readonly #pairs = new FeaturePairs();
   #branches: Branches | null = null;
@@ -254,6 +256,7 @@ export class Campaign {
     for (const name of SUMMED) this.#total[name] += result[name];
     this.#successes += result.lab?.successes ?? 0;
     for (const mark of result.marks) this.#marks.set(mark, (this.#marks.get(mark) ?? 0) + 1);
+    for (const mark of result.lab?.missedMarks ?? []) this.#missedMarks.add(mark);
     for (const features of result.features ?? []) this.#pairs.add(features);
     if (result.undecided > 0) this.#undecided.push(result.seed);
     if (result.failure === null) this.#store?.held(order);
@@ -305,7 +308,9 @@ export class Campaign {
     const trace = new Trace();
     for (const seed of [...this.#hashes.keys()].sort(bySeed)) trace.event(this.#hashes.get(seed) ?? '');
     const isDark = (mark: string): boolean => !this.#marks.has(mark);
-    const marksNeverReached = this.#hasMarks ? declaredMarks('sometimes').filter(isDark) : [];
+    const marksNeverReached = (
+      this.#hasMarks ? declaredMarks('sometimes') : [...this.#missedMarks].sort()
+    ).filter(isDark);
     const rareMarksNotReached = this.#hasMarks ? declaredMarks('rarely').filter(isDark) : [];
     const failed = this.#failed.sort((a, b) => bySeed(a.seed, b.seed));
     const { lab, requireMarks } = this.#options;

@@ -11,6 +11,8 @@ interface Entry {
   readonly needsClone?: true;
   /** Imports the command on demand. */
   readonly load: () => Promise<Command>;
+  /** Its form with `--lab`, which needs no clone. */
+  readonly loadForLab?: () => Promise<Command>;
 }
 
 const RUN: Entry = {
@@ -49,6 +51,7 @@ const COMMANDS: Readonly<Record<string, Entry>> = {
     what: 'search for code that no scenario has tried, and grow the corpus',
     needsClone: true,
     load: async () => (await import('./explore.ts')).exploreCommand,
+    loadForLab: async () => (await import('./explore_lab.ts')).exploreLabCommand,
   },
   recoveries: {
     what: 'interrupt each recovery at each of its packets and syncs',
@@ -59,6 +62,7 @@ const COMMANDS: Readonly<Record<string, Entry>> = {
     what: 'break each kind of request at each of its packets and syncs',
     needsClone: true,
     load: async () => (await import('./recoveries.ts')).interruptCommand.bind(null, 'requests'),
+    loadForLab: async () => (await import('./interrupt_lab.ts')).interruptLabCommand,
   },
   weigh: {
     what: 'count the lines of the features and time the worlds, for the shares of the seeds',
@@ -92,6 +96,8 @@ async function main(): Promise<number> {
     throw new UsageError(`to run a lab, put --lab before its file: --lab ${name}`);
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command === undefined) throw new UsageError(`unknown command '${name}'; there are:\n${listCommands()}`);
+  if (command.loadForLab && (IS_BUILT || rest.some((word) => /^--lab(=|$)/.test(word))))
+    return (await command.loadForLab())(rest);
   if (IS_BUILT && command.needsClone)
     throw new UsageError(`${name} works on EnvelopeDB's sources, so it needs a clone of the project`);
   return (await command.load())(rest);
@@ -102,7 +108,7 @@ const BROKEN_PIPE_EXIT_CODE = 141;
 
 function listCommands(): string {
   return Object.entries(COMMANDS)
-    .filter(([, { needsClone }]) => !(IS_BUILT && needsClone))
+    .filter(([, { needsClone, loadForLab }]) => !IS_BUILT || !needsClone || loadForLab)
     .map(([name, { what }]) => `  ${name.padEnd(10)}  ${what}`)
     .join('\n');
 }

@@ -15,7 +15,7 @@ import { formatSummary, labCounts } from './summary.ts';
 
 const OF_MANY = 'Many seeds:';
 const OF_ONE = 'With --seed:';
-const NOT_FOR_LABS = ['world', 'require-marks', 'until-marks', 'coverage'];
+const NOT_FOR_LABS = ['world', 'until-marks', 'coverage'];
 const DEFAULT_SEEDS = 200;
 
 interface Values extends Chosen, Outputs {

@@ -3,8 +3,7 @@
 import { statSync, writeFileSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Shrunk } from '../database/world/reducer.ts';
-import { printable } from '../report/short_line.ts';
-import { formatStory } from '../report/story.ts';
+import { tellFailure } from '../lab/record_lab.ts';
 import { SIM } from '../root.ts';
 import { expectWritable, quoted, UsageError } from './arguments.ts';
 import { commandLine, countOption } from './command_line.ts';
@@ -139,15 +138,13 @@ async function search(
   }
 }
 
-/** A lab's story. A run that is too long for one, or is not a lab's, has its schedule and its failure instead. */
+/** A lab's story, or else the schedule and its failure. */
 async function explain(subject: Subject, { scenario, result }: Shrunk<object>): Promise<string> {
-  const { check, message = '' } = result.failure ?? {};
-  const options = { stormMs: subject.stormMs, replay: '', commit: null };
-  const story = result.lab && (await subject.record(scenario, options)).record.header.story;
-  if (story === undefined || story[0].kind === 'remark')
-    return `${result.lab?.timeline ?? head(subject.describe(scenario))}\n\n${check}: ${message}`;
-  const [first, ...others] = message.trim().split('\n').map(printable);
-  return [formatStory(story), ...(story.at(-1)?.text.endsWith(first) ? [] : [first]), ...others].join('\n');
+  if (result.lab !== undefined)
+    return tellFailure(
+      await subject.record(scenario, { stormMs: subject.stormMs, replay: '', commit: null }),
+    );
+  return `${head(subject.describe(scenario))}\n\n${result.failure?.check}: ${result.failure?.message}`;
 }
 
 function stepsOf(subject: Subject, scenario: object): string {

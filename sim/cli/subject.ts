@@ -25,6 +25,7 @@ import { loadLab } from '../lab/load.ts';
 import { play } from '../lab/play.ts';
 import { recordLab } from '../lab/record_lab.ts';
 import * as labScenario from '../lab/scenario.ts';
+import * as labFile from '../lab/scenario_file.ts';
 import { settingsOf } from '../lab/settings.ts';
 import { shrinkLab } from '../lab/shrink.ts';
 import type { RunRecord } from '../report/record.ts';
@@ -133,8 +134,11 @@ export async function openScenario(
   chosen: Chosen,
 ): Promise<{ subject: Subject; scenario: object }> {
   const text = readInput(file);
-  const named = labScenario.labOfScenario(text);
-  const lab = chosen.lab ?? (named === null ? undefined : relative('.', resolve(dirname(file), named)));
+  const named = labFile.labOfScenario(text);
+  if (named === null && chosen.lab === undefined)
+    throw new UsageError(`a property test has saved ${file}: name the file that exports its lab, with --lab`);
+  const lab =
+    chosen.lab ?? (typeof named !== 'string' ? undefined : relative('.', resolve(dirname(file), named)));
   const general = await subjectOf({ ...chosen, lab });
   const subject =
     lab === undefined && isShortScenario(text) ? (shortSubject(general.flags) as Subject) : general;
@@ -203,9 +207,9 @@ async function labSubject(file: string, replayFlags: string): Promise<Subject<la
     record: (what, options) => recordLab(lab, what, options),
     scenarioOf: (seed, stormMs) => play(lab, seed, { stormMs }),
     shrink: (scenario, options) => shrinkLab(lab, scenario, options),
-    parse: (text, name) => labScenario.parseScenario(text, name, settings),
+    parse: (text, name) => labFile.parseScenario(text, name, settings),
     encode: (scenario, name) =>
-      labScenario.encodeScenario(scenario, relative(dirname(name), file).replaceAll('\\', '/')),
+      labFile.encodeScenario(scenario, relative(dirname(name), file).replaceAll('\\', '/')),
     describe: labScenario.describeScenario,
     eventCount: labScenario.eventCount,
     hostsOf: ({ nodes, clients }) =>

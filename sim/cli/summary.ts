@@ -25,6 +25,10 @@ function labLines(
 ): string[] {
   const { undecidedSeeds, failed } = summary;
   const lines = [`  ${labCounts(summary, successes)}`];
+  for (const [mark, seeds] of Object.entries(summary.marks))
+    lines.push(`  reached in ${counted(seeds, 'seed')}: ${mark}`);
+  if (failed.length === 0)
+    for (const mark of summary.marksNeverReached) lines.push(`  never reached: ${mark}`);
   if (undecidedSeeds.length > 0)
     lines.push(`  NOT DECIDED, too hard for the model's search: seeds ${listed(undecidedSeeds)}`);
   if (failed.length > 1) lines.push(`  failed seeds: ${listed(failed.map(({ seed }) => seed))}`);

@@ -6,7 +6,7 @@ import type { RunResult } from '../database/world/result.ts';
 import type { LabSource } from '../lab/lab.ts';
 import { loadLab } from '../lab/load.ts';
 import { play } from '../lab/play.ts';
-import { parseScenario } from '../lab/scenario.ts';
+import { parseScenario } from '../lab/scenario_file.ts';
 import { settingsOf } from '../lab/settings.ts';
 import { readInput } from './arguments.ts';
 

@@ -8,6 +8,7 @@
 import seedrandom from 'seedrandom';
 import { assert } from '../../src/base/assert.ts';
 import type { Random } from '../../src/io/random.ts';
+import { finish, hashText, mix } from './trace.ts';
 
 const TWO_TO_32 = 0x1_0000_0000;
 
@@ -15,10 +16,13 @@ export class SimRandom implements Random {
   readonly seed: string;
   /** A multiple of 2^-32, 0 <= n < 1. */
   readonly #next: () => number;
+  readonly #nowUs: (() => number) | undefined;
 
-  constructor(seed: string) {
+  /** @param nowUs With it, a draw depends on the time and not on the draws of earlier instants. So dropping one event moves no other. */
+  constructor(seed: string, nowUs?: () => number) {
     this.seed = seed;
-    this.#next = seedrandom.alea(seed);
+    this.#nowUs = nowUs;
+    this.#next = nowUs === undefined ? seedrandom.alea(seed) : drawByTime(seed, nowUs);
   }
 
   below(bound: number): number {
@@ -55,11 +59,22 @@ export class SimRandom implements Random {
 
   /** Returns the child stream named `label`. */
   fork(label: string): SimRandom {
-    return new SimRandom(`${this.seed}/${label}`);
+    return new SimRandom(`${this.seed}/${label}`, this.#nowUs);
   }
 
   #chanceOf(share: number, whole: number): boolean {
     if (share <= 0) return false;
     return share >= whole || this.below(whole) < share;
   }
+}
+
+function drawByTime(seed: string, nowUs: () => number): () => number {
+  const stream = hashText(seed);
+  let [lastUs, count] = [-1, 0];
+  return () => {
+    const us = nowUs();
+    count = us === lastUs ? count + 1 : 0;
+    lastUs = us;
+    return finish(mix(mix(mix(stream, us | 0), (us / TWO_TO_32) | 0), count)) / TWO_TO_32;
+  };
 }

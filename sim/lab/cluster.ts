@@ -6,8 +6,8 @@ import { RedisProxy } from '../../src/proxy/proxy.ts';
 import { Node } from '../../src/server/node/node.ts';
 import { simSecrets } from '../env/secrets.ts';
 import { outcomeOfError } from './errors.ts';
+import { hostNames } from './faults/cast.ts';
 import type { ClientContext, LabEnvironment, MachineEnvironment } from './lab.ts';
-import { hostNames } from './scenario.ts';
 
 export const PORT = 9001;
 export const PROXY_PORT = 6379;

@@ -4,32 +4,31 @@ import type { Cluster } from '../../src/client/driver/cluster.ts';
 import type { Disk } from '../../src/io/disk.ts';
 import { sleep, urlOf } from './cluster.ts';
 import { NoAnswer, Refused } from './errors.ts';
-import { expectNumber } from './expect.ts';
-import type { Environment, Hosts } from './hosts.ts';
-import type { AsyncServices, CauseFault, ClientContext, DisturbContext, MachineContext } from './lab.ts';
-import { ask, serve } from './messages.ts';
-import { SavedState } from './saved_state.ts';
-import { hostNames, type LabFault } from './scenario.ts';
+import { hostNames } from './faults/cast.ts';
+import type { Environment } from './hosts.ts';
+import type { AsyncServices, ClientContext, MachineContext } from './lab.ts';
+import { ask, type Exchange, serve } from './messages.ts';
+import { SavedState, type SavingMachine } from './saved_state.ts';
 
-const CAUSED_FAULT_MS = 1000;
-
+/** What a host can reach. */
 export interface Topology {
   readonly nodes: number;
   readonly machines: number;
+  readonly exchange: Exchange;
 }
 
 export function machineContext(
   environment: Environment,
   topology: Topology,
   disk: Disk,
-  onBug: (error: unknown) => void,
+  owner: SavingMachine,
 ): MachineContext {
-  const state = new SavedState(disk);
+  const state = new SavedState(disk, owner);
   return Object.assign(asyncServices(environment, topology), {
     disk,
     save: (value: unknown) => state.save(value),
     load: <Value>() => state.load() as Value | undefined,
-    serve: <Message>(handler: (message: Message) => unknown) => serve(environment, handler, onBug),
+    serve: <Message>(handler: (message: Message) => unknown) => serve(environment, handler, owner.onError),
   });
 }
 
@@ -42,28 +41,10 @@ export function clientContext(
   return withNodes(Object.assign(asyncServices(environment, topology), run), 'db', db);
 }
 
-export function disturbContext(context: ClientContext, hosts: Hosts): DisturbContext {
-  const causing =
-    (kind: 'crash' | 'pause' | 'disconnect' | 'stop', more: Pick<LabFault, 'losesPower'> = {}): CauseFault =>
-    (host, forMs = CAUSED_FAULT_MS) => {
-      const names = hosts.all.flatMap(({ role, name }) =>
-        role === 'operator' || (kind === 'stop' && role !== 'process') ? [] : [name],
-      );
-      if (!names.includes(host))
-        throw new TypeError(`${kind} takes one of ${names.join(', ')}, not '${host}'`);
-      expectNumber(`the duration of ${kind}`, forMs, 0);
-      return !context.isOver() && hosts.inject({ kind, hosts: [host], atUs: 0, forMs, ...more });
-    };
-  return Object.assign(context, {
-    crash: causing('crash'),
-    cutPower: causing('crash', { losesPower: true }),
-    pause: causing('pause'),
-    disconnect: causing('disconnect'),
-    stop: causing('stop'),
-  });
-}
-
-function asyncServices(environment: Environment, { nodes, machines }: Topology): Environment & AsyncServices {
+function asyncServices(
+  environment: Environment,
+  { nodes, machines, exchange }: Topology,
+): Environment & AsyncServices {
   const names = hostNames('machine', machines);
   const services: Environment & Omit<AsyncServices, 'url'> = {
     ...environment,
@@ -74,7 +55,7 @@ function asyncServices(environment: Environment, { nodes, machines }: Topology):
         throw new TypeError(
           `ask takes a machine's name (${names.join(', ') || 'there are none'}), not '${machine}'`,
         );
-      return ask(environment, machine, message, timeoutMs);
+      return ask({ clock: environment.clock, exchange }, machine, message, timeoutMs);
     },
     giveUp: (why = 'gave up') => {
       throw new NoAnswer(why);

@@ -31,7 +31,7 @@ const IN_DOUBT: ReadonlySet<unknown> = new Set([
 const CAUSES_MAX = 8;
 const FRAMES_SHOWN_MAX = 6;
 const OWN_FRAME =
-  /\bnode:|<anonymous>\)$|[/\\]sim[/\\](lab|env|cli)[/\\]\w+([/\\]\w+)?\.[jt]s:|[/\\]bundles[/\\]lab-[\w-]+\.js:/;
+  /\bnode:|<anonymous>\)$|[/\\]sim[/\\](lab|env|cli|faults|property)[/\\]\w+([/\\]\w+)?\.[jt]s:|[/\\]bundles[/\\]lab-[\w-]+\.js:/;
 
 /** The outcome of an operation that threw this, or null if it is a bug. An application may wrap an error as its `cause`. */
 export function outcomeOfError(thrown: unknown, depth = 0): 'fail' | 'unknown' | null {

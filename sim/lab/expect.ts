@@ -9,6 +9,13 @@ export class LabError extends RangeError {
 
 export const NUMBER_MAX = 1_000_000_000;
 export const HOSTS_MAX = 1000;
+/** A scenario is held in memory, and so is the history of its run. */
+const EVENTS_MAX = 1_000_000;
+
+export function checkCount(count: number): void {
+  if (count > EVENTS_MAX)
+    throw new LabError(`a run has at most ${EVENTS_MAX} operations, and as many faults: shorten the storm`);
+}
 
 export function expectNumber(name: string, value: unknown, min: number, max = NUMBER_MAX): void {
   if (Number.isSafeInteger(value) && Number(value) >= min && Number(value) <= max) return;
@@ -24,5 +31,7 @@ export function seedOf(seed: unknown): string {
 export function expectFields(owner: string, given: object, fields: readonly string[]): void {
   const unknown = Object.keys(given).find((name) => !fields.includes(name));
   if (unknown !== undefined)
-    throw new LabError(`${owner} has no field '${unknown}'; did you mean '${closest(unknown, fields)}'?`);
+    throw new LabError(
+      `${owner} ${owner.startsWith('the options') ? 'have' : 'has'} no field '${unknown}'; did you mean '${closest(unknown, fields)}'?`,
+    );
 }

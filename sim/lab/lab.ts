@@ -67,7 +67,7 @@ export interface ClientContext extends Omit<ClientEnvironment, 'random'>, AsyncS
   readonly sql: <Row = Record<string, unknown>>(text: string, values?: readonly unknown[]) => Promise<Row[]>;
   /** `startClient` calls this after each successful request. A run in which nothing succeeded fails. */
   readonly succeeded: () => void;
-  /** All lines that the lab's processes have printed so far. */
+  /** All lines that the lab's processes and machines have printed so far. */
   readonly output: readonly OutputLine[];
   /** Waits for the next line that a process prints, and that contains the text or matches the expression. */
   readonly printed: (pattern: string | RegExp) => Promise<OutputLine>;
@@ -92,12 +92,33 @@ export type CauseFault = (host: string, forMs?: number) => boolean;
 
 export interface DisturbContext extends ClientContext {
   readonly crash: CauseFault;
-  /** Like `crash`, and the host of a process may lose its unsynced files. */
+  /** Like `crash`, but a machine or node loses all that is not synced, and the host of a process may lose its unsynced files. */
   readonly cutPower: CauseFault;
   readonly pause: CauseFault;
   readonly disconnect: CauseFault;
   /** Sends SIGTERM to a process. It starts again `forMs` after it has ended. */
   readonly stop: CauseFault;
+  /** Cuts these hosts off from the other machines and nodes. */
+  readonly partition: (hosts: string | readonly string[], forMs?: number) => boolean;
+  /** Holds up the messages in one direction. The lab's own calls come from the host `operator`. */
+  readonly hold: (
+    from: string | readonly string[],
+    to: string | readonly string[],
+    forMs?: number,
+  ) => boolean;
+  /** The next request of `ask` to this machine arrives that much later. */
+  readonly delayRequest: CauseFault;
+  /** It arrives a second time, that much later. */
+  readonly repeatRequest: CauseFault;
+  /** Moves the host's wall clock, and sets it right again after `forMs`. */
+  readonly jumpClock: (host: string, byMs: number, forMs?: number) => boolean;
+  /** Makes its clock fast by so many parts per million, or slow if that is negative. */
+  readonly driftClock: (host: string, ppm: number, forMs?: number) => boolean;
+  readonly fillDisk: CauseFault;
+  /** Its next sync fails. */
+  readonly failSync: (host: string) => boolean;
+  /** Waits until the host begins a sync, sends a packet, has one delivered, receives one, or reaches a mark. */
+  readonly next: (step: 'sync' | 'send' | 'delivery' | 'receive' | 'mark', host: string) => Promise<void>;
 }
 
 /** A Node program, which runs unchanged. docs/processes.md is the manual. */
@@ -133,14 +154,36 @@ export interface DrawContext {
   readonly count: number;
 }
 
-/** The mean time between faults of each kind, in virtual milliseconds. 0 or omitted disables that kind. */
+/** The mean time between faults of each kind, in virtual milliseconds. 0 disables that kind. */
 export interface LabFaults {
+  /** With `drawn`, each seed draws the fields that are omitted here. Default: `off`. */
+  readonly others?: 'drawn' | 'off';
   /** A machine or node loses power, and may lose unsynced data. */
   readonly crashEveryMs?: number;
+  /** A host crashes, pauses or is cut off right after one of its steps, such as a reply or the start of a sync. */
+  readonly aimedEveryMs?: number;
+  /** All machines and nodes crash at once. */
+  readonly blackoutEveryMs?: number;
+  /** One crashes several times in a row. */
+  readonly restartStormEveryMs?: number;
   /** The process of a machine or node stops. */
   readonly pauseEveryMs?: number;
   /** Two groups of machines and nodes cannot reach each other. */
   readonly partitionEveryMs?: number;
+  /** The same in one direction only. */
+  readonly oneWayEveryMs?: number;
+  /** The links between some pairs of hosts are cut. */
+  readonly partialEveryMs?: number;
+  /** The link between two machines or nodes is cut again and again. */
+  readonly flappingEveryMs?: number;
+  /** The connections between two hosts break. */
+  readonly resetEveryMs?: number;
+  /** Many packets take up to 500 ms. */
+  readonly slowNetworkEveryMs?: number;
+  /** A request of `ask` arrives up to 2 s late, so later ones overtake it. */
+  readonly lateEveryMs?: number;
+  /** It arrives a second time, up to 2 s later. */
+  readonly repeatEveryMs?: number;
   /** A client's connections break, and it can reach nobody. */
   readonly disconnectEveryMs?: number;
   /** A client's process dies, perhaps in the middle of an operation. */
@@ -164,9 +207,17 @@ export interface LabFaults {
   /** A host's wall clock jumps forward or back by up to `clockJumpMsMax` (default 10000). It is set right when the fault ends. */
   readonly clockJumpEveryMs?: number;
   readonly clockJumpMsMax?: number;
+  /** The syncs of a machine or node take 10 or 100 times as long. */
+  readonly slowDiskEveryMs?: number;
+  /** The disk of a machine or process is full. */
+  readonly diskFullEveryMs?: number;
+  /** An append of a machine fails, after it has written any part. */
+  readonly failedWriteEveryMs?: number;
+  /** A sync of a machine or process fails, and its data is lost. */
+  readonly failedSyncEveryMs?: number;
   /** A machine's file is damaged for good: a bit flips, a sector is zeroed or unreadable, or the file vanishes. */
   readonly diskDamageEveryMs?: number;
-  /** The longest duration of a fault, except a stall. Default: 2000. */
+  /** The longest duration of a fault, except for held messages. Default: 2000. */
   readonly outageMsMax?: number;
   /** The maximum network latency and sync duration, in milliseconds. The defaults are 5 and 3. */
   readonly networkDelayMsMax?: number;
@@ -206,13 +257,13 @@ export interface Lab<Op = unknown> {
   readonly model?: Model<unknown, Op>;
   /** Starts with the storm, and causes faults of its own. */
   disturb?(context: DisturbContext): unknown;
-  /** Like `check`, but runs every 100 ms from the storm on, and at the end. Errors that faults explain are ignored until then. */
+  /** Like `check`, but runs after every event from the storm on, or every 100 ms if it is `async`, and at the end. Errors that faults explain are ignored until then. */
   always?(context: ClientContext): unknown;
   /** Runs before `check`, and is repeated until it returns true, for up to `recoveryMs`. */
   eventually?(context: CheckContext<Op>): unknown;
   /** Runs when all faults are healed and all operations have ended. It fails the run by throwing, or by returning anything but nothing or true. */
   check?(context: CheckContext<Op>): unknown;
-  /** Default: crashes, pauses of machines and nodes, and network faults. */
+  /** Default: each seed draws its own mix and rates, of all kinds but disk damage. */
   readonly faults?: LabFaults;
   /** The virtual time with faults, and then without. Defaults: 5000 and 2000. */
   readonly stormMs?: number;

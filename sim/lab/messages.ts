@@ -3,6 +3,8 @@
  * requests can overtake each other. A request is one line, and so is its answer: JSON, nothing, or `!` and the reason for a refusal.
  */
 import { concatBytes, fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import type { Clock } from '../../src/io/clock.ts';
+import type { Network } from '../../src/io/network.ts';
 import { NoAnswer, outcomeOfError, RefusedByMachine } from './errors.ts';
 import { strictJson } from './json.ts';
 import type { LabEnvironment } from './lab.ts';
@@ -11,27 +13,46 @@ const PORT = 7;
 const LINE_END = 0x0a;
 const TIMEOUT_MS = 1000;
 
+/** Sends a request, and reports its answer once, or null if the connection has ended. Returns how to give up. */
+export type Exchange = (
+  machine: string,
+  request: string,
+  onAnswer: (line: string | null) => void,
+) => () => void;
+
+export function exchangeOver(network: Network): Exchange {
+  return (machine, request, onAnswer) => {
+    const end = (line: string | null): void => {
+      connection.destroy();
+      onAnswer(line);
+    };
+    const handler = { onData: lineReader(end), onEnd: () => end(null), onClose: () => end(null) };
+    const connection = network.connect({ host: machine, port: PORT }, handler);
+    connection.write(utf8(`${request}\n`));
+    return () => connection.destroy();
+  };
+}
+
 export function ask<Answer>(
-  { network, clock }: LabEnvironment,
+  { exchange, clock }: { readonly exchange: Exchange; readonly clock: Clock },
   machine: string,
   message: unknown,
   timeoutMs = TIMEOUT_MS,
 ): Promise<Answer> {
-  const request = utf8(`${strictJson('a message', message)}\n`);
+  const request = strictJson('a message', message);
   // Made here, so that its stack shows the caller.
   const noAnswer = new NoAnswer(`no answer from ${machine}`);
   return new Promise((resolve, reject) => {
-    const end = (line: string | null): void => {
+    const timer = clock.after(timeoutMs, () => {
+      giveUp();
+      reject(noAnswer);
+    });
+    const giveUp = exchange(machine, request, (line) => {
       timer.cancel();
-      connection.destroy();
       if (line === null) reject(noAnswer);
       else if (line.startsWith('!')) reject(new RefusedByMachine(JSON.parse(line.slice(1))));
       else resolve(line === '' ? (undefined as Answer) : JSON.parse(line));
-    };
-    const timer = clock.after(timeoutMs, () => end(null));
-    const handler = { onData: lineReader(end), onEnd: () => end(null), onClose: () => end(null) };
-    const connection = network.connect({ host: machine, port: PORT }, handler);
-    connection.write(request);
+    });
   });
 }
 

@@ -1,4 +1,4 @@
-/** The lines that a lab's processes print. */
+/** The lines that a lab's processes and machines print. */
 import { StringDecoder } from 'node:string_decoder';
 import { stripVTControlCharacters } from 'node:util';
 import type { Host, Hosts } from './hosts.ts';
@@ -26,12 +26,12 @@ export class Output {
         const [first, ...others] = decoders[stream].write(Buffer.from(bytes)).split('\n');
         begun[stream] += first;
         for (const next of others) {
-          this.#add(host, stream, begun[stream]);
+          this.add(host, stream, begun[stream]);
           begun[stream] = next;
         }
       },
       flush: () => {
-        for (const stream of STREAMS) if (begun[stream] !== '') this.#add(host, stream, begun[stream]);
+        for (const stream of STREAMS) if (begun[stream] !== '') this.add(host, stream, begun[stream]);
       },
     };
   }
@@ -49,7 +49,7 @@ export class Output {
     this.#listeners.add(listener);
   }
 
-  #add({ name, lane }: Host, stream: OutputLine['stream'], raw: string): void {
+  add({ name, lane }: Host, stream: OutputLine['stream'], raw: string): void {
     const text = stripVTControlCharacters(raw).replace(/\r$/, '');
     const line = { atMs: this.#hosts.scheduler.nowUs / US_PER_MS, host: name, stream, text };
     this.lines.push(line);

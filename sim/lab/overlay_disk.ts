@@ -201,6 +201,11 @@ export class OverlayDisk {
     this.#failingSync = seen;
   }
 
+  /** Whether a write or a sync may fail. */
+  get isFailing(): boolean {
+    return this.#fullAtBytes !== null || this.#failingSync !== null;
+  }
+
   /** Ends `fill` and `failSync`. What a failed sync has lost stays lost. */
   heal(): void {
     this.restoreSpace();

@@ -11,6 +11,7 @@ import type { Recorder } from '../report/recorder.ts';
 import { describeError } from './errors.ts';
 import { Guard } from './guard.ts';
 import type { LabSource } from './lab.ts';
+import { captureConsole } from './machine_console.ts';
 import { freshEngine } from './postgres/engine.ts';
 import { importLibraries } from './runtime/libraries.ts';
 import { Sources } from './runtime/sources.ts';
@@ -25,6 +26,8 @@ export interface PlayOptions {
   readonly stormMs?: number | undefined;
   /** One line per event. */
   readonly onLine?: ((line: string) => void) | null | undefined;
+  /** Called before the run. */
+  readonly onWorld?: (world: LabWorld) => void;
   readonly makeRecorder?: (settings: LabSettings, scenario: LabScenario) => Recorder;
 }
 
@@ -94,6 +97,9 @@ async function playAlone(
       postgres,
     });
     if (early !== null) world.fail('determinism', early);
+    using _marks = world.marks.listen();
+    using _console = captureConsole(world, () => turns.isInLab && !isPrinting);
+    options.onWorld?.(world);
     const steps = world.steps();
     if (sources === null) for (const _event of steps) await guard.settled();
     else
@@ -118,7 +124,9 @@ async function currentSources(): Promise<Sources> {
 }
 
 function resultOf(world: LabWorld, { seed }: LabScenario): RunResult {
-  const { hosts, workload, failure } = world;
+  const { hosts, workload, failure, injector } = world;
+  const marksOf = (isReached: boolean): string[] =>
+    [...world.marks.reached].flatMap(([name, was]) => (was === isReached ? name : [])).sort();
   return {
     seed,
     failure,
@@ -128,15 +136,19 @@ function resultOf(world: LabWorld, { seed }: LabScenario): RunResult {
     operationsHeldMax: workload.performed.length,
     wholeChecks: 0,
     undecided: failure === null && world.isUndecided ? 1 : 0,
-    faults: hosts.faults,
-    crashes: hosts.crashes,
+    faults: injector.faults,
+    crashes: injector.crashes,
     elections: 0,
     entries: 0,
-    marks: [],
+    marks: marksOf(true),
     injuries: 0,
     machinesLost: 0,
     waited: 0,
     hash: hosts.trace.hash(),
-    lab: { successes: workload.successes, timeline: failure === null ? '' : describeTimeline(world) },
+    lab: {
+      successes: workload.successes,
+      timeline: failure === null ? '' : describeTimeline(world),
+      missedMarks: marksOf(false),
+    },
   };
 }

@@ -1,6 +1,6 @@
 /** The public form of `play`. Its types must not reach the lab's insides, which name libraries that users do not have. */
 import type { RunResult } from '../database/world/result.ts';
-import { seedOf } from './expect.ts';
+import { expectFields, expectNumber, seedOf } from './expect.ts';
 import type { LabSource } from './lab.ts';
 import { play } from './play.ts';
 
@@ -20,5 +20,7 @@ export async function playLab<Op>(
   seed: string | number,
   options: PlayLabOptions = {},
 ): Promise<RunResult> {
+  expectFields('the options of playLab', options, ['stormMs', 'onLine']);
+  if (options.stormMs !== undefined) expectNumber('stormMs', options.stormMs, 0);
   return (await play(lab as LabSource, seedOf(seed), options)).result;
 }

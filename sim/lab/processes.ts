@@ -3,7 +3,8 @@
 import { assert } from '../../src/base/assert.ts';
 import { PORT, PROXY_PORT, urlOf } from './cluster.ts';
 import { describeError } from './errors.ts';
-import { type Environment, type Host, type Hosts, labelOf, RESTART_MS } from './hosts.ts';
+import { type Injector, RESTART_MS } from './faults/injector.ts';
+import { type Environment, type Host, type Hosts, labelOf } from './hosts.ts';
 import type { ClientContext } from './lab.ts';
 import { labFetch } from './lab_fetch.ts';
 import { CLUSTER } from './names.ts';
@@ -31,6 +32,7 @@ export interface ProcessParts {
   readonly settings: LabSettings;
   readonly nodes: number;
   readonly hosts: Hosts;
+  readonly injector: Injector;
   /** Null in a lab without processes. */
   readonly sources: Sources | null;
   readonly fail: (check: string, message: string) => void;
@@ -95,7 +97,10 @@ export class Processes {
       settings: { lab, processes },
     } = this.#parts;
     const settings = processes.get(host.name);
-    assert(settings !== undefined && sources !== null, 'a process has settings and sources');
+    assert(
+      settings !== undefined && sources !== null && host.overlay !== null,
+      'a process has settings, sources and a disk',
+    );
     const { print, flush } = this.output.open(host);
     const launch = {
       ...settings,
@@ -105,7 +110,7 @@ export class Processes {
         ...(lab.postgres && POSTGRES_VARIABLES),
         ...settings.env,
       },
-      disk: hosts.diskOf(host),
+      disk: host.overlay,
       pids: this.#pids.getOrInsert(host, new Set()),
       takenPorts: lab.proxy ? [PROXY_PORT] : [],
     };
@@ -134,15 +139,19 @@ export class Processes {
     life?.flush();
   }
 
-  /** Sends SIGTERM, and kills the process if it is still there after its `graceMs`. Returns false if it is down or stopping. */
-  stop(host: Host, downMs: number): boolean {
+  /** False if it is down or stopping. */
+  mayStop(host: Host): boolean {
+    return this.#lives.get(host)?.downMs === null;
+  }
+
+  /** Sends SIGTERM, and kills the process if it is still there after its `graceMs`. */
+  stop(host: Host, downMs: number): void {
     const life = this.#lives.get(host);
-    if (life === undefined || life.downMs !== null) return false;
+    assert(life !== undefined, 'only a running process is stopped');
     life.downMs = downMs;
     this.#stopping.add(host);
     this.#parts.hosts.scheduler.soon(host.process.guard(() => life.program.signal('SIGTERM')));
     this.#killAfter(life.settings.graceMs, host, downMs);
-    return true;
   }
 
   /** Frees what the processes hold, when the run is over. */
@@ -166,22 +175,21 @@ export class Processes {
   }
 
   #killAfter(ms: number, { process, name }: Host, downMs: number): void {
-    const { hosts } = this.#parts;
+    const { hosts, injector } = this.#parts;
     const { generation } = process;
     hosts.scheduler.after(ms * US_PER_MS, () => {
-      if (process.generation === generation)
-        hosts.inject({ kind: 'crash', hosts: [name], atUs: 0, forMs: downMs });
+      if (process.generation === generation) injector.inject({ kind: 'kill', node: name, forMs: downMs });
     });
   }
 
   #onExit(host: Host, { settings: { restart }, flush, downMs }: Life, exit: Exit): void {
-    const { hosts, fail } = this.#parts;
+    const { injector, fail } = this.#parts;
     this.#lives.delete(host);
     flush();
     const hasFailed =
       'uncaught' in exit || (exit.code !== 0 && (downMs === null || exit.code !== ENDED_BY_SIGTERM));
-    const restarts = restart === 'always' || (restart === 'on-failure' && hasFailed);
-    hosts.onExit(host, exit.code, downMs ?? (restarts ? RESTART_MS : null));
+    const restarts = restart === 'always' || ((restart === 'on-failure' || host.hasDiskFailed) && hasFailed);
+    injector.onExit(host, exit.code, downMs ?? (restarts ? RESTART_MS : null));
     if (!hasFailed || restarts) return;
     const last = this.output.lines.findLast((line) => line.host === host.name);
     const why =

@@ -4,7 +4,8 @@ import type { RunResult } from '../database/world/result.ts';
 import type { RunRecord } from '../report/record.ts';
 import type { RecordOptions } from '../report/record_run.ts';
 import { Recorder } from '../report/recorder.ts';
-import { storyOf } from '../report/story.ts';
+import { printable } from '../report/short_line.ts';
+import { formatStory, storyOf } from '../report/story.ts';
 import { strictJson } from './json.ts';
 import type { LabSource } from './lab.ts';
 import { play } from './play.ts';
@@ -53,4 +54,20 @@ export async function recordLab(
     world.workload.performed.map(({ call }) => `${strictJson('for a history, an answer', call)}\n`).join('');
   const header = { ...record.header, ...(failure !== null && { story: storyOf(record, storyFacts(world)) }) };
   return { result, record: { ...record, header }, history };
+}
+
+/** The story of a failed run. A run that is too long for one has its last events instead. */
+export function tellFailure({
+  result,
+  record,
+}: {
+  readonly result: RunResult;
+  readonly record: RunRecord;
+}): string {
+  const { check, message = '' } = result.failure ?? {};
+  const { story } = record.header;
+  if (story === undefined || story[0].kind === 'remark')
+    return `${result.lab?.timeline}\n\n${check}: ${message}`;
+  const [first, ...others] = message.trim().split('\n').map(printable);
+  return [formatStory(story), ...(story.at(-1)?.text.endsWith(first) ? [] : [first]), ...others].join('\n');
 }

@@ -3,7 +3,7 @@
  * `network` and `random` of its environment, and no promises.
  */
 import { toError } from '../../src/base/errors.ts';
-import { expectNumber, seedOf } from './expect.ts';
+import { expectFields, expectNumber, seedOf } from './expect.ts';
 import type { ClientEnvironment, Lab, LabFaults, MachineEnvironment } from './lab.ts';
 import { drawScenario } from './scenario.ts';
 import { checkFaults } from './settings.ts';
@@ -35,11 +35,24 @@ export interface LabResult {
   readonly hash: string;
 }
 
+const FIELDS = [
+  'seed',
+  'machines',
+  'clients',
+  'startMachine',
+  'startClient',
+  'faults',
+  'stormMs',
+  'calmMs',
+  'check',
+  'onLine',
+];
 const NEVER_CONNECTED = 'no client ever reached a machine, so the run has tested nothing';
 
 /** @throws RangeError if an option is invalid, because a lab that does nothing would always pass. */
 export function runLab(options: LabOptions): LabResult {
   const { machines, clients, stormMs, calmMs, faults, onLine } = options;
+  expectFields('the options of runLab', options, FIELDS);
   const seed = seedOf(options.seed);
   expectNumber('machines', machines, 1);
   for (const [name, value] of Object.entries({ clients, stormMs, calmMs })) expectNumber(name, value, 0);
@@ -68,13 +81,14 @@ export function runLab(options: LabOptions): LabResult {
     hasConnected ||= label.startsWith('accept client');
   };
   const world = new LabWorld(settings, drawScenario(settings, seed), { onLine, probe: { onEvent } });
+  using _marks = world.marks.listen();
   // No promise has to settle between the events.
   for (const _event of world.run());
-  const { thrown, hosts } = world;
+  const { thrown, hosts, injector } = world;
   const failure =
     (thrown && `${thrown.host.name}: ${toError(thrown.error).stack}`) ??
     world.failure?.message ??
     options.check() ??
     (hasDialled && !hasConnected ? NEVER_CONNECTED : null);
-  return { seed, failure, events: hosts.trace.count, crashes: hosts.crashes, hash: hosts.trace.hash() };
+  return { seed, failure, events: hosts.trace.count, crashes: injector.crashes, hash: hosts.trace.hash() };
 }

@@ -1,6 +1,7 @@
 /** Checks a lab and fills in its defaults. Mistakes are refused, because a lab that does nothing would always pass. */
 import { SHARDS_MAX } from '../../src/server/cluster/shards/shard_settings.ts';
 import { expectFields, expectNumber, HOSTS_MAX, LabError, NUMBER_MAX } from './expect.ts';
+import { OMITTED } from './faults/rates.ts';
 import type { Lab, LabFaults, LabSource, Nondeterminism } from './lab.ts';
 import { checkPostgres } from './postgres/settings.ts';
 import { type ProcessSettings, processSettings } from './process_settings.ts';
@@ -23,30 +24,8 @@ export const FOLDERS = new WeakMap<LabSource, string>();
 export const NODES_MAX = 31;
 
 /** A simulated clock runs at more than half speed. */
-export const DRIFT_PPM_MAX = 499_999;
+const DRIFT_PPM_MAX = 499_999;
 
-export const DEFAULT_FAULTS = {
-  crashEveryMs: 2000,
-  pauseEveryMs: 4000,
-  partitionEveryMs: 3000,
-  disconnectEveryMs: 3000,
-  clientCrashEveryMs: 4000,
-  stallEveryMs: 200,
-  processCrashEveryMs: 2000,
-  processPauseEveryMs: 4000,
-  processStopEveryMs: 4000,
-  processDisconnectEveryMs: 4000,
-  clientPauseEveryMs: 0,
-  clockDriftEveryMs: 0,
-  clockJumpEveryMs: 0,
-  diskDamageEveryMs: 0,
-  clockDriftPpmMax: 100_000,
-  clockJumpMsMax: 10_000,
-  powerLossPercent: 50,
-  outageMsMax: 2000,
-  networkDelayMsMax: 5,
-  syncMsMax: 3,
-} satisfies Required<LabFaults>;
 const FAULT_RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
   clockDriftPpmMax: [1, DRIFT_PPM_MAX],
   clockJumpMsMax: [1, NUMBER_MAX],
@@ -84,6 +63,7 @@ const FIELDS = [
   'faults',
   'tolerate',
 ];
+const OF_MACHINES = ['diskDamageEveryMs', 'failedWriteEveryMs', 'lateEveryMs', 'repeatEveryMs'] as const;
 const TOLERABLE: readonly Nondeterminism[] = ['time', 'randomness', 'io'];
 
 /** Makes the lab of one run. @throws LabError */
@@ -100,7 +80,7 @@ export function settingsOf(source: LabSource): LabSettings {
     expectNumber(name, value, min, max);
     return [name, value];
   });
-  const { faults = DEFAULT_FAULTS } = lab;
+  const { faults = { others: 'drawn' } } = lab;
   checkFaults(faults);
   checkPostgres(lab);
   const processes = processSettings(lab, FOLDERS.get(source) ?? '.');
@@ -123,14 +103,17 @@ function problemOf(lab: Lab, processes: number): string | null {
   if (typeof (lab.proxy ?? false) !== 'boolean') return 'proxy takes true or false';
   if (lab.proxy && (!nodes || !processes)) return 'proxy needs nodes and processes';
   if (!machines !== !startMachine) return 'machines and startMachine go together';
-  if (!machines && lab.faults?.diskDamageEveryMs) return 'faults.diskDamageEveryMs needs machines';
-  if (!draw !== !perform) return 'draw and perform go together';
-  const needsClients = processes === 0 || lab.clients !== undefined;
+  const ofMachines = OF_MACHINES.find((name) => lab.faults?.[name]);
+  if (!machines && ofMachines) return `faults.${ofMachines} needs machines`;
+  if (draw && !perform) return 'draw and perform go together';
+  const needsClients = (processes === 0 && !lab.disturb) || lab.clients !== undefined;
   if (!perform === !startClient && (perform || needsClients))
     return 'a lab needs either draw and perform, or startClient';
   if (model !== undefined && !perform) return 'a model judges the answers of perform, which is missing';
   if (model !== undefined && typeof model?.step !== 'function') return 'a model has `initial` and `step`';
-  if (!model && !check && processes === 0 && !lab.always && !lab.eventually)
+  // The commands of a property test and `disturb` may assert by themselves.
+  const mayAssert = (perform && !draw) || lab.disturb;
+  if (!model && !check && processes === 0 && !lab.always && !lab.eventually && !mayAssert)
     return 'a lab needs a check or a model, or it could never fail';
   if (!Array.isArray(tolerate) || tolerate.some((kind) => !TOLERABLE.includes(kind)))
     return `tolerate takes a list of ${TOLERABLE.join(', ')}`;
@@ -139,10 +122,10 @@ function problemOf(lab: Lab, processes: number): string | null {
 
 export function checkFaults(faults: LabFaults): void {
   if (typeof faults !== 'object' || faults === null) throw new LabError('faults takes an object');
-  const known = Object.keys(DEFAULT_FAULTS);
-  for (const [name, value] of Object.entries(faults)) {
-    if (!known.includes(name))
-      throw new LabError(`faults.${name} is not known; there are ${known.join(', ')}`);
+  const { others = 'off', ...numbers } = faults;
+  if (others !== 'drawn' && others !== 'off') throw new LabError("faults.others takes 'drawn' or 'off'");
+  expectFields('faults', faults, [...Object.keys(OMITTED), 'others']);
+  for (const [name, value] of Object.entries(numbers)) {
     const [min, max] = FAULT_RANGES[name] ?? [0, NUMBER_MAX];
     if (value !== undefined) expectNumber(`faults.${name}`, value, min, max);
   }

@@ -1,14 +1,15 @@
 /** Makes a lab a test of vitest or `node:test`. */
-import { relative } from 'node:path';
+import { existsSync } from 'node:fs';
+import { dirname, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { counted } from '../cli/counted.ts';
-import { expectNumber, LabError } from './expect.ts';
+import { expectFields, expectNumber, LabError } from './expect.ts';
 
 export interface LabTestOptions {
   /** The number of seeds, from `first` on. Defaults: 20 and 1. */
   readonly seeds?: number;
   readonly first?: number;
-  /** Files that `shrink` has saved, given like the lab's. Each becomes a test of its own. */
+  /** Files that `shrink` has saved, given like the lab's, or by a path from its folder. Each becomes a test of its own. */
   readonly scenarios?: readonly (string | URL)[];
   /** Worker threads. Default: 1, since a test runner already uses all cores. */
   readonly jobs?: number;
@@ -26,17 +27,23 @@ export type DeclareTest = (name: string, options: { timeout: number }, body: () 
  */
 export function testLab(test: DeclareTest, file: string | URL, options: LabTestOptions = {}): void {
   const { seeds = 20, first = 1, jobs = 1, timeoutMs = 600_000, scenarios = [] } = options;
+  expectFields('the options of testLab', options, ['seeds', 'first', 'scenarios', 'jobs', 'timeoutMs']);
   for (const [name, value] of Object.entries({ seeds, jobs, timeoutMs })) expectNumber(name, value, 1);
   expectNumber('first', first, 0);
   if (!Array.isArray(scenarios)) throw new LabError('scenarios must be a list of files');
   const lab = pathOf(file);
-  for (const scenario of scenarios.map(pathOf))
+  for (const scenario of scenarios.map((one) => scenarioPathOf(one, lab)))
     test(`${lab} holds for ${scenario}`, { timeout: timeoutMs }, async () =>
       (await bodies()).testScenario({ lab, scenario }),
     );
   test(`${lab} holds for ${counted(seeds, 'seed')}`, { timeout: timeoutMs }, async () =>
     (await bodies()).testSeeds({ lab, first, seeds, jobs }),
   );
+}
+
+function scenarioPathOf(file: string | URL, lab: string): string {
+  const isBeside = typeof file === 'string' && !file.startsWith('file:') && !existsSync(file);
+  return pathOf(isBeside ? resolve(dirname(lab), file) : file);
 }
 
 function pathOf(file: string | URL): string {

@@ -13,13 +13,13 @@ const PRINTED_LENGTH_MAX = 160;
 const OUTCOMES = { ok: 'ok', fail: 'refused', unknown: 'unknown' } as const;
 
 /** One line for each fault, operation and printed line, up to the end of the run. A long one shows only its last lines. */
-export function describeTimeline({ hosts, workload, processes }: LabWorld): string {
+export function describeTimeline({ injector, workload, processes }: LabWorld): string {
   const operations = workload.performed.map((performed) => ({
     atUs: performed.startUs,
     endUs: performed.endUs,
     text: describePerformed(performed),
   }));
-  const events = [...hosts.struck.map((fault) => ({ ...fault, endUs: null })), ...operations];
+  const events = [...injector.struck.map((fault) => ({ ...fault, endUs: null })), ...operations];
   const { lines: output } = processes.output;
   // Much output must not hide the few faults of a shrunk run.
   const printed = output
@@ -41,19 +41,31 @@ export function describeTimeline({ hosts, workload, processes }: LabWorld): stri
   ].join('\n');
 }
 
-export function storyFacts({ hosts, workload, evidence }: LabWorld): StoryFacts {
+export function storyFacts({ hosts, injector, workload, evidence }: LabWorld): StoryFacts {
   const lanesOf = (names: readonly string[]): number[] =>
     hosts.all.flatMap(({ name, lane }) => (names.includes(name) ? lane : []));
-  const hasStops = hosts.struck.some(({ fault }) => fault?.kind === 'stop');
+  const hasStops = injector.struck.some(({ fault }) => fault?.kind === 'stop');
   return {
-    faults: hosts.struck
+    faults: injector.struck
       // A process that has done its work is no event of the story, unless SIGTERM has ended it.
       .filter(({ text }) => hasStops || !text.endsWith('exits with code 0'))
       .map(({ atUs, text, fault }) => {
-        if (fault?.kind !== 'stall') return { atUs, text, lanes: lanesOf(fault?.hosts ?? []) };
-        const [sender, ...receivers] = fault.hosts;
-        const stall = { lanes: lanesOf(receivers), untilUs: atUs + fault.forMs * US_PER_MS };
-        return { atUs, text, lanes: lanesOf([sender]), stall };
+        if (fault?.kind !== 'cut')
+          return {
+            atUs,
+            text,
+            lanes: fault === undefined ? [] : lanesOf(['node' in fault ? fault.node : 'operator']),
+          };
+        const { routes, forMs } = fault;
+        const [senders, receivers] = [routes.map(([from]) => from), routes.map(([, to]) => to)];
+        const isOneWay = !senders.some((host) => receivers.includes(host));
+        if (!isOneWay) return { atUs, text, lanes: lanesOf(senders.filter((_host, at) => at % 2 === 0)) };
+        return {
+          atUs,
+          text,
+          lanes: lanesOf(senders),
+          stall: { lanes: lanesOf(receivers), untilUs: atUs + forMs * US_PER_MS },
+        };
       }),
     operations: workload.performed.map((performed) => ({
       atUs: performed.startUs,

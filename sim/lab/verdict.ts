@@ -1,6 +1,7 @@
 /** Reads what a lab's `check`, `always` and `eventually` return or throw. */
+import { types } from 'node:util';
 import { describeError, outcomeOfError } from './errors.ts';
-import { show } from './json.ts';
+import { isThenable, show } from './json.ts';
 import type { CheckContext, ClientContext, Lab } from './lab.ts';
 import { US_PER_MS } from './scenario.ts';
 
@@ -12,16 +13,49 @@ export function problemIn(name: string, found: unknown): string | null {
   return typeof found === 'string' && found !== '' ? found : `${name} returned ${show(found)}`;
 }
 
-/** Repeats `always` until it finds a problem. */
-export async function firstViolation(lab: Lab, context: ClientContext): Promise<string> {
-  for (;;) {
-    await context.sleep(REPEAT_MS);
+/** Runs `always` after each event. One that is `async` takes time itself, so it is repeated after a pause instead. */
+export class Invariant {
+  readonly #lab: Lab;
+  readonly #context: ClientContext;
+  readonly #fail: (problem: string) => void;
+  #isPolled = false;
+
+  constructor(lab: Lab, context: ClientContext, fail: (problem: string) => void) {
+    this.#lab = lab;
+    this.#context = context;
+    this.#fail = fail;
+    if (types.isAsyncFunction(lab.always)) this.#poll(undefined);
+  }
+
+  onEvent(): void {
+    if (this.#isPolled) return;
     try {
-      const problem = problemIn('always', await lab.always?.(context));
-      if (problem !== null) return problem;
+      const found = this.#lab.always?.(this.#context);
+      if (isThenable(found)) this.#poll(found);
+      else this.#onResult(found);
     } catch (error) {
-      if (outcomeOfError(error) === null) return describeError(error);
+      this.#onError(error);
     }
+  }
+
+  async #poll(first: unknown): Promise<never> {
+    this.#isPolled = true;
+    for (let found = first; ; found = Promise.try(() => this.#lab.always?.(this.#context))) {
+      await Promise.resolve(found).then(
+        (result) => this.#onResult(result),
+        (error: unknown) => this.#onError(error),
+      );
+      await this.#context.sleep(REPEAT_MS);
+    }
+  }
+
+  #onResult(found: unknown): void {
+    const problem = problemIn('always', found);
+    if (problem !== null) this.#fail(problem);
+  }
+
+  #onError(error: unknown): void {
+    if (outcomeOfError(error) === null) this.#fail(describeError(error));
   }
 }
 

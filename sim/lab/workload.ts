@@ -3,6 +3,7 @@
 import { utf8 } from '../../src/codec/bytes.ts';
 import { describeModelOp } from '../check/describe_model_op.ts';
 import type { ModelCall } from '../check/own_model.ts';
+import { Command } from './command.ts';
 import { outcomeOfError, RefusedByMachine } from './errors.ts';
 import type { Host, Hosts } from './hosts.ts';
 import { show } from './json.ts';
@@ -19,7 +20,7 @@ export interface Performed {
   endUs: number | null;
   /** The answer, or the reason why there is none. */
   text: string | null;
-  /** The calls of `ask` that it has made. */
+  /** The requests of `ask` that it has made, with their repeats. */
   asks: number;
 }
 
@@ -69,13 +70,6 @@ export class Workload {
   /** Runs during one life of the client. Rejects with an error that faults do not explain. */
   async runClient({ number: client, process }: Host, context: ClientContext): Promise<void> {
     const waiting = this.#waiting.get(client) ?? [];
-    const { ask } = context;
-    const countingAsk: typeof ask = (...args) => {
-      const performed = this.running.get(client);
-      if (performed !== undefined) performed.asks++;
-      return ask(...args);
-    };
-    Object.assign(context, { ask: countingAsk });
     for (let next = waiting.at(-1); next !== undefined; next = waiting.at(-1)) {
       // A client saves its last operation until the service has had time to recover.
       const isSaved = waiting.length === 1 && this.#sinceCalm === 'none answered';
@@ -87,6 +81,11 @@ export class Workload {
       waiting.pop();
       await this.#perform(next, context);
     }
+  }
+
+  onRequest(client: number): void {
+    const performed = this.running.get(client);
+    if (performed !== undefined) performed.asks++;
   }
 
   onClientCrash(client: number): void {
@@ -105,7 +104,10 @@ export class Workload {
     this.#hosts.note('perform', describeModelOp(op), client);
     let isAnswered = true;
     try {
-      const answer = await this.#settings.lab.perform?.(structuredClone(op), context);
+      const answer = await this.#settings.lab.perform?.(
+        op instanceof Command ? op.own : structuredClone(op),
+        context,
+      );
       // The lab may go on changing the object that it has returned.
       const value = structuredClone(answer);
       this.successes++;

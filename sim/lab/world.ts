@@ -5,6 +5,7 @@
  * `async` code advances between two events and never races with them.
  */
 
+import { toError } from '../../src/base/errors.ts';
 import type { Node } from '../../src/server/node/node.ts';
 import { describeModelOp } from '../check/describe_model_op.ts';
 import { checkModel, type Model, type ModelCall } from '../check/own_model.ts';
@@ -13,18 +14,23 @@ import type { TraceProbe } from '../env/probes.ts';
 import { SimCrash } from '../env/process.ts';
 import type { Recorder } from '../report/recorder.ts';
 import { connectTo, split, startNode, startProxy } from './cluster.ts';
-import { clientContext, disturbContext, machineContext, type Topology } from './contexts.ts';
+import { clientContext, machineContext, type Topology } from './contexts.ts';
 import { describeError, outcomeOfError, placesIn } from './errors.ts';
+import { Cast } from './faults/cast.ts';
+import { disturbContext } from './faults/disturb_context.ts';
+import { faultyExchange } from './faults/faulty_exchange.ts';
+import { Injector } from './faults/injector.ts';
 import { type Environment, type Host, Hosts, labelOf } from './hosts.ts';
 import { isThenable } from './json.ts';
 import type { ClientContext } from './lab.ts';
+import { Marks } from './marks.ts';
 import { Database } from './postgres/database.ts';
 import type { Engine } from './postgres/engine.ts';
 import { Processes } from './processes.ts';
 import type { Sources } from './runtime/sources.ts';
 import { type LabScenario, US_PER_MS } from './scenario.ts';
 import type { LabSettings } from './settings.ts';
-import { firstViolation, lastingProblem, problemIn } from './verdict.ts';
+import { Invariant, lastingProblem, problemIn } from './verdict.ts';
 import { Workload } from './workload.ts';
 
 export interface WorldOptions {
@@ -50,6 +56,8 @@ const STANDSTILLS: ReadonlySet<string> = new Set(['eventually', 'hang', 'no reco
 
 export class LabWorld {
   readonly hosts: Hosts;
+  readonly injector: Injector;
+  readonly marks: Marks;
   readonly workload: Workload;
   readonly processes: Processes;
   failure: Failure | null = null;
@@ -58,9 +66,11 @@ export class LabWorld {
   /** The calls that contradict the model. */
   evidence: readonly ModelCall[] = [];
   isUndecided = false;
+  /** For a survey of the run's steps. The first is called when a fault at the storm's start would strike. */
+  onStorm: (() => void) | null = null;
+  onRequest: ((machine: string) => void) | null = null;
   readonly #settings: LabSettings;
   readonly #scenario: LabScenario;
-  readonly #topology: Topology;
   readonly #database: Database;
   readonly #recorder: Recorder | null;
   readonly #nodes = new Map<Host, Node>();
@@ -69,6 +79,8 @@ export class LabWorld {
   #operator: ClientContext | null = null;
   #isOver = false;
   #isDisturbing = false;
+  #hasDisturbed = false;
+  #invariant: Invariant | null = null;
   #spins = 0;
   #spinsAtUs = 0;
 
@@ -79,7 +91,6 @@ export class LabWorld {
   ) {
     this.#settings = settings;
     this.#scenario = scenario;
-    this.#topology = { nodes: scenario.nodes, machines: settings.machines };
     this.#recorder = recorder ?? null;
     this.#database = new Database(postgres);
     this.hosts = new Hosts(
@@ -87,6 +98,13 @@ export class LabWorld {
       scenario,
       {
         onStart: (host, environment) => this.#start(host, environment),
+        onPanic: (host, error) => this.#onThrown(host, error),
+      },
+      this.#recorder,
+    );
+    this.injector = new Injector(
+      this.hosts,
+      {
         onCrash: (host) => {
           this.#nodes.delete(host);
           this.processes.onCrash(host);
@@ -94,21 +112,28 @@ export class LabWorld {
           if (host.role === 'postgres') this.#database.onCrash();
           if (host.role === 'client') this.workload.onClientCrash(host.number);
         },
+        mayStop: (host) => this.processes.mayStop(host),
         onStop: (host, downMs) => this.processes.stop(host, downMs),
-        onPanic: (host, error) => this.#onThrown(host, error),
       },
       this.#recorder,
     );
+    this.marks = new Marks(this.hosts, this.injector, scenario);
     this.workload = new Workload(settings, scenario.operations, this.hosts);
     this.processes = new Processes({
       settings,
       nodes: scenario.nodes,
       hosts: this.hosts,
+      injector: this.injector,
       sources,
       fail: (check, message) => this.fail(check, message),
     });
     this.hosts.trace.onLine = onLine ?? null;
-    this.hosts.trace.probe = recorder ?? probe ?? null;
+    this.hosts.trace.probe = {
+      onEvent: (label, name, a, b) => {
+        this.hosts.triggers.onEvent(label);
+        (recorder ?? probe)?.onEvent(label, name, a, b);
+      },
+    };
     recorder?.onStart(() => this.nowUs);
   }
 
@@ -138,19 +163,20 @@ export class LabWorld {
 
   /** The setup, the storm and the calm. */
   *run(): Steps {
-    const { hosts, workload } = this;
+    const { hosts, workload, injector, marks } = this;
     const { stormMs, faults } = this.#scenario;
     yield* this.#setUp();
     workload.startUs = this.nowUs;
     hosts.note('phase', 'storm');
+    marks.isInStorm = true;
     for (const host of hosts.all)
       if (!isServer(host) && host.role !== 'operator' && this.failure === null) hosts.boot(host);
     this.#watchStorm();
     yield;
-    for (const fault of faults)
-      if (fault.atUs < stormMs * US_PER_MS) hosts.scheduler.after(fault.atUs, () => hosts.inject(fault));
+    for (const fault of faults) if (fault.atUs < stormMs * US_PER_MS) injector.plan(fault);
+    if (this.onStorm !== null) hosts.scheduler.soon(this.onStorm);
     yield* this.#advance(this.nowUs + stormMs * US_PER_MS);
-    if (this.#isDisturbing && hosts.faults === 0)
+    if (this.#isDisturbing && injector.faults === 0)
       this.fail(
         'disturb',
         'the storm has ended without any fault, while disturb still waits. Is stormMs too short, or its line never printed?',
@@ -158,7 +184,8 @@ export class LabWorld {
     if (this.failure !== null) return;
     this.#isOver = true;
     workload.calmUs = this.nowUs;
-    hosts.healAll();
+    marks.isInStorm = false;
+    injector.healAll();
     hosts.note('phase', 'calm');
     yield;
     yield* this.#advance(this.nowUs + this.#settings.calmMs * US_PER_MS);
@@ -169,14 +196,17 @@ export class LabWorld {
 
   #watchStorm(): void {
     const { lab } = this.#settings;
-    const context = this.#operator;
+    const [{ hosts, injector }, context] = [this, this.#operator];
     if (context === null || this.failure !== null) return;
     if (lab.always !== undefined)
-      firstViolation(lab, context).then((problem) => this.fail('always', problem));
+      this.#invariant = new Invariant(lab, context, (problem) => this.fail('always', problem));
     const disturb = async (): Promise<void> => {
       this.#isDisturbing = true;
-      await lab.disturb?.(disturbContext(context, this.hosts));
+      await lab.disturb?.(
+        disturbContext(context, { hosts, injector, cast: new Cast(this.#settings, this.#scenario) }),
+      );
       this.#isDisturbing = false;
+      this.#hasDisturbed = true;
     };
     if (lab.disturb !== undefined)
       disturb().catch((error: unknown) => this.fail('disturb', describeError(error)));
@@ -185,7 +215,8 @@ export class LabWorld {
   *#check(): Steps {
     const { lab, recoveryMs, clients } = this.#settings;
     const calls = this.workload.performed.map(({ call }) => call);
-    if (clients > 0 ? this.workload.successes === 0 : !this.processes.hasWorked)
+    const hasWorked = this.#settings.processes.size > 0 ? this.processes.hasWorked : this.#hasDisturbed;
+    if (clients > 0 ? this.workload.successes === 0 : !hasWorked)
       this.fail('nothing succeeded', this.#whyNothingSucceeded());
     if (!this.workload.hasRecovered) {
       this.fail(
@@ -228,7 +259,10 @@ export class LabWorld {
     const { lab } = this.#settings;
     const [operator, ...others] = this.hosts.all;
     this.hosts.note('phase', 'setup');
-    for (const host of others) if (isServer(host)) this.hosts.boot(host);
+    for (const host of others.filter(isServer)) {
+      this.hosts.boot(host);
+      if (host.role === 'machine') yield;
+    }
     this.hosts.boot(operator);
     yield;
     if (this.#scenario.nodes === 0 && lab.setup === undefined) return;
@@ -305,9 +339,12 @@ export class LabWorld {
         host.process.hasRun = false;
         const node = this.#nodes.get(host);
         if (node !== undefined) this.#recorder?.onNode(host.lane, node);
-        hasLabRun ||= host.role !== 'node';
+        if (host.role !== 'node') [hasLabRun, this.hosts.lastRun] = [true, host];
       }
-      if (hasLabRun) yield;
+      if (!hasLabRun) continue;
+      yield;
+      this.hosts.lastRun = null;
+      this.#invariant?.onEvent();
     }
   }
 
@@ -335,7 +372,11 @@ export class LabWorld {
       );
     else if (disk === undefined) watch(this.#startClient(host, environment, null));
     else if (host.role === 'machine')
-      watch(this.#settings.lab.startMachine?.(machineContext(environment, this.#topology, disk, onBug)));
+      watch(
+        this.#settings.lab.startMachine?.(
+          machineContext(environment, this.#topologyOf(host, environment), disk, { host, onError: onBug }),
+        ),
+      );
     else {
       startNode(
         { ...environment, disk },
@@ -355,9 +396,18 @@ export class LabWorld {
     }
   }
 
+  #topologyOf(host: Host, { network }: Environment): Topology {
+    const onRequest = ({ role, number }: Host, machine: string): void => {
+      if (role === 'client') this.workload.onRequest(number);
+      this.onRequest?.(machine);
+    };
+    const exchange = faultyExchange({ hosts: this.hosts, injector: this.injector, onRequest }, host, network);
+    return { nodes: this.#scenario.nodes, machines: this.#settings.machines, exchange };
+  }
+
   #startClient(host: Host, environment: Environment, db: ClientContext['db'] | null): unknown {
     const { lab } = this.#settings;
-    const context = clientContext(environment, this.#topology, db, {
+    const context = clientContext(environment, this.#topologyOf(host, environment), db, {
       ...this.processes.servicesFor(host, environment, (error) => this.#onThrown(host, error)),
       sql: this.#database.sqlFor(environment),
       nowUs: () => this.nowUs,
@@ -390,6 +440,10 @@ export class LabWorld {
   #onThrown(host: Host, error: unknown): void {
     // Code of a crashed process has used that process's disk or network.
     if (error instanceof SimCrash || this.failure !== null) return;
+    if (host.role === 'machine' && host.hasDiskFailed) {
+      this.injector.onDiskError(host, toError(error).message);
+      return;
+    }
     this.thrown = { host, error };
     const running = host.role === 'client' ? this.workload.running.get(host.number) : undefined;
     const during = running === undefined ? '' : `, performing ${describeModelOp(running.call.op)}`;
@@ -402,6 +456,8 @@ export class LabWorld {
 
   #whyNothingSucceeded(): string {
     const { performed } = this.workload;
+    if (this.#settings.clients === 0 && this.#settings.processes.size === 0)
+      return 'disturb has not returned, so the run has tested nothing';
     if (this.#settings.clients === 0)
       return `no process has received data or printed to its standard output, so the run has tested nothing${this.#scenario.nodes === 0 ? '. If they need Redis, give the lab `nodes: 1`' : ''}`;
     if (this.#settings.lab.startClient !== undefined)

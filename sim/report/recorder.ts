@@ -159,6 +159,11 @@ export class Recorder implements Probe {
     }
   }
 
+  /** A fault that only labs have, or what one has caused. */
+  onOtherFault(lane: number, text: string): void {
+    this.#mark(lane, 'fault', text);
+  }
+
   onNode(id: number, node: ObservedNode): void {
     this.#nodeLog.onNode(this.#nowUs(), id, node.replica.raft);
   }
@@ -257,7 +262,7 @@ export class Recorder implements Probe {
       this.#mark(node, 'fault', `gets ${name}`);
     } else if (label === 'disk-crash') {
       const lane = this.#nodeLog.lastEnded;
-      if (lane !== null) this.#mark(lane, 'disk', `what was not synced: ${name ?? 'lost'}`);
+      if (lane !== null) this.#mark(lane, 'disk', describeCrashShape(name ?? ''));
     } else if (label.startsWith('disk-')) {
       this.#mark(WORLD, 'disk', `${label} ${name ?? ''}`);
     }
@@ -359,6 +364,18 @@ function firstReceiver(requests: readonly MessageRecord[], fromUs: number, toUs:
   }
   const request = requests[low];
   return request === undefined || request.sentUs > toUs ? null : request.to;
+}
+
+const CRASH_SHAPES: Readonly<Record<string, string>> = {
+  'lose-all': 'all that was not synced is lost',
+  'keep-all': 'what was not synced has reached the disk anyway',
+  'keep-prefix': 'what was not synced is lost from some point on',
+  'keep-any': 'each sector that was not synced may be lost or torn',
+};
+
+/** @param shapes That of the contents, and perhaps another of the names. */
+function describeCrashShape(shapes: string): string {
+  return CRASH_SHAPES[shapes.split(',')[0]] ?? 'all that was not synced is torn';
 }
 
 function isFaultKind(kind: SpanKind): boolean {

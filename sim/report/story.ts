@@ -134,12 +134,22 @@ class Details {
 
   pickAround(faults: readonly StoryFault[], operations: number): void {
     for (const fault of faults.toReversed()) this.#pickAroundFault(fault);
+    this.#pickOfMachines(faults);
     // Without a fault, the order of the commands is the whole story.
     const isRace = faults.every(({ lanes }) => lanes.length === 0);
     if (isRace && this.#commands.length <= this.#room) for (const one of this.#commands) this.#add(one);
     if (this.#picked.size === 0 && operations === 0)
       for (const one of [...this.#commands.slice(-LAST_LINES), ...this.#output.slice(-LAST_LINES)])
         this.#add(one);
+  }
+
+  /** A machine prints only what its author wants to see. If that is too much, the lines around its own faults matter most. */
+  #pickOfMachines(faults: readonly StoryFault[]): void {
+    const lines = this.#output.filter(({ lane }) => this.#record.lanes[lane].name.startsWith('machine '));
+    const before = faults
+      .toReversed()
+      .map(({ atUs, lanes }) => lines.findLast((line) => line.atUs <= atUs && lanes.includes(line.lane)));
+    for (const line of [...before, ...lines.toReversed()]) if (line !== undefined) this.#add(line);
   }
 
   #pickAroundFault({ atUs, lanes, stall }: StoryFault): void {
@@ -196,7 +206,9 @@ class Details {
       // Another worker may take over a job, but no client repeats another's operation.
       return kind === 'client' ? name : name.replace(/\d+$/, '');
     };
-    const { from, sentUs } = command.request;
+    const { from, to, sentUs } = command.request;
+    // A protocol sends one text to several machines.
+    const isToMachine = this.#record.lanes[to].name.startsWith('machine ');
     // A client's next operation may have the same text, but it is no retry.
     const next = this.#record.operations.find(({ lane, invokedUs }) => lane === from && invokedUs > sentUs);
     const retry = this.#commands
@@ -205,6 +217,7 @@ class Details {
         (one) =>
           one.text === command.text &&
           kindOf(one) === kindOf(command) &&
+          (!isToMachine || one.request.to === to) &&
           one.request.sentUs > sentUs &&
           one.request.sentUs < (next?.invokedUs ?? Number.POSITIVE_INFINITY),
       );

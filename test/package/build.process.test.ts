@@ -30,6 +30,8 @@ describe('the built package', () => {
     ['client', 'src/client/index'],
     ['level', 'src/embedded/level/index'],
     ['sim', 'sim/index'],
+    ['property', 'sim/property/index'],
+    ['marks', 'src/marks'],
   ])('exports the same names from entry/%s.js as from the built module', (entry, module) => {
     // Vitest would take many seconds to transform the built modules.
     const namesOf = (path: string) => `Object.keys(await import('./${path}')).sort()`;

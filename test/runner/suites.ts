@@ -140,15 +140,17 @@ const TABLE = {
     paths: [
       'sim/cli/',
       'sim/env/',
+      'sim/faults/',
       'sim/lab/',
+      'sim/property/',
       'sim/report/',
       'test/sim/lab/',
       'test/package/application/',
-      ...pages('bank lab postgres processes tutorial'),
+      ...pages('bank lab list_append postgres processes property_tests seams tutorial'),
     ],
     smoke: tests('sim/lab/run_lab'),
     release: tests(`
-      package/lab_pages.lab package/process_pages.lab sim/lab/behaviour.isolated sim/lab/commands.isolated
+      package/lab_pages.lab package/process_pages.lab package/property_page.lab sim/lab/behaviour.isolated sim/lab/commands.isolated
       sim/lab/guard.isolated sim/lab/imports.isolated sim/lab/overlay_disk.isolated
       sim/lab/postgres.isolated sim/lab/processes.isolated sim/lab/service_examples.isolated
       sim/lab/shrink_command.isolated`),

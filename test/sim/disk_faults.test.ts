@@ -1,6 +1,5 @@
 /** Which machines disk faults may hit, and how scenarios save those faults. */
 import { describe, expect, it } from 'vitest';
-import type { DiskFaultAction } from '../../sim/database/world/faults/disk_faults.ts';
 import type { TimedFault } from '../../sim/database/world/faults/faults.ts';
 import { runScenario } from '../../sim/database/world/run.ts';
 import {
@@ -9,16 +8,17 @@ import {
   parseScenario,
   type Scenario,
 } from '../../sim/database/world/scenario.ts';
+import type { DiskFault } from '../../sim/faults/disk_fault.ts';
 import { withoutFaults } from './without_faults.ts';
 
 const STORM_MS = 3000;
 const plain = withoutFaults('disks', STORM_MS);
 
-function strokes(...actions: readonly DiskFaultAction[]): TimedFault[] {
+function strokes(...actions: readonly DiskFault[]): TimedFault[] {
   return actions.map((action, at) => ({ atUs: 1_500_000 + at, ...action }));
 }
 
-function rot(node: number): DiskFaultAction {
+function rot(node: number): DiskFault {
   return { kind: 'damage', node, how: 'rot', file: 'log', which: 0, where: 900 };
 }
 
@@ -29,7 +29,7 @@ describe('disk faults', () => {
   });
 
   it('damage any machine in an unrecoverable run, where the cluster may wait forever', () => {
-    const lost = [1, 2].map((node): DiskFaultAction => ({ kind: 'disk-lost', node }));
+    const lost = [1, 2].map((node): DiskFault => ({ kind: 'disk-lost', node }));
     const options = { ...plain.options, damage: 'unrecoverable' } as const;
     const result = runScenario({ ...plain, options, strokes: strokes(...lost) });
     expect(result).toMatchObject({ failure: null, machinesLost: 2, waited: 1 });
@@ -37,7 +37,7 @@ describe('disk faults', () => {
 
   it('may hit any machine if they are transient, and put none out of service', () => {
     const errors = [1, 2, 3].map(
-      (node): DiskFaultAction => ({
+      (node): DiskFault => ({
         kind: 'disk-error',
         node,
         operation: 'write',

@@ -1,12 +1,12 @@
 /** The immediate effect of each fault on a world. */
 import { describe, expect, it, vi } from 'vitest';
-import type { DiskFaultAction } from '../../sim/database/world/faults/disk_faults.ts';
 import type { FaultAction } from '../../sim/database/world/faults/faults.ts';
 import type { Machine } from '../../sim/database/world/machine.ts';
 import { PLAIN_TUNING } from '../../sim/database/world/options.ts';
 import { runWorld } from '../../sim/database/world/run.ts';
 import { Tellers } from '../../sim/database/world/shards/tellers.ts';
 import { World } from '../../sim/database/world/world.ts';
+import type { DiskFault } from '../../sim/faults/disk_fault.ts';
 import { DEFAULT_FLOW } from '../../src/raft/flow.ts';
 import { withoutFaults } from './without_faults.ts';
 
@@ -207,7 +207,7 @@ describe('a disk fault', () => {
   const arms = { node: 0, file: 'log', after: 2, seen: 'at-once' } as const;
   const harms = { node: 0, kind: 'damage', file: 'log', which: 0, where: 500 } as const;
   const path = expect.stringMatching(/\.log$/);
-  const cases: [DiskFaultAction, keyof Machine['disk'], unknown[]][] = [
+  const cases: [DiskFault, keyof Machine['disk'], unknown[]][] = [
     [{ ...arms, kind: 'disk-error', operation: 'read' }, 'failRead', [{ after: 2, kind: 'log' }]],
     [{ ...arms, kind: 'disk-error', operation: 'write' }, 'failWrite', [{ after: 2, kind: 'log' }]],
     [

@@ -6,7 +6,7 @@ import { sizeNames } from '../../../src/base/sizes.ts';
 import { SLOTS } from '../../../src/codec/slots.ts';
 import { commandsIn } from '../model/request.ts';
 import { parse } from '../model/table.ts';
-import { faultProblem } from '../world/faults/fault_shape.ts';
+import { faultProblem } from '../world/faults/faults.ts';
 import { MAYBES, SETTINGS } from './run/settings.ts';
 import {
   CLIENT_ACTS,

@@ -9,16 +9,11 @@ import { DEFAULT_FLOW, type FlowLimits } from '../../../src/raft/flow.ts';
 import type { SnapshotLimits } from '../../../src/replica/transfer/snapshots.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { drawTinySizes } from '../../env/tiny_sizes.ts';
+import { drawMix, sometimes } from '../../faults/mix.ts';
 import { withLowDriftAndDelay, withoutRestarts } from './checks/kept_time.ts';
 import type { Workload } from './clients/workload.ts';
 import type { AtlasMode } from './faults/atlas.ts';
-import {
-  type FaultMix,
-  followersPermille,
-  NO_FAULTS,
-  type Surroundings,
-  type WorldOptions,
-} from './options.ts';
+import { type FaultMix, followersPermille, type Surroundings, type WorldOptions } from './options.ts';
 
 /** The rare code paths that a run may force to be taken often, by their name in `maybe`; see `src/base/rare.ts`. */
 const MAYBES = [
@@ -51,7 +46,7 @@ export function drawOptions(random: SimRandom): WorldOptions {
   const drawn = drawSurroundings(random.fork('surroundings'));
   // Timely expiry can only be checked when the wall clocks agree.
   const isPunctual = changes.ttlPermille > 0 && drawn.wallClocks === 'together';
-  const anyFaults = drawFaults(random.fork('faults'));
+  const anyFaults = drawMix(random.fork('faults'));
   const keeping = random.fork('steady time');
   const keepsTime = changes.ttlPermille > 0 && !isPunctual && keeping.chance(KEPT_TIME_PERMILLE);
   const surroundings = keepsTime
@@ -247,51 +242,6 @@ function drawSurroundings(random: SimRandom): Surroundings {
   };
 }
 
-function drawFaults(random: SimRandom): FaultMix {
-  return {
-    ...NO_FAULTS,
-    crashEveryMs: sometimes(random, 600, 800, 6000),
-    restartStormEveryMs: sometimes(random, 150, 3000, 10_000),
-    blackoutEveryMs: sometimes(random, 250, 4000, 15_000),
-    crashInsideEveryMs: sometimes(random, 300, 500, 5000),
-    upgradeEveryMs: sometimes(random, 150, 3000, 10_000),
-    pauseEveryMs: sometimes(random, 300, 1000, 8000),
-    slowCpuEveryMs: sometimes(random, 150, 1000, 8000),
-    partitionEveryMs: sometimes(random, 500, 1000, 6000),
-    oneWayEveryMs: sometimes(random, 300, 1000, 6000),
-    partialEveryMs: sometimes(random, 250, 1000, 6000),
-    flappingEveryMs: sometimes(random, 150, 2000, 8000),
-    resetEveryMs: sometimes(random, 300, 200, 3000),
-    slowNetworkEveryMs: sometimes(random, 200, 2000, 8000),
-    slowDiskEveryMs: sometimes(random, 200, 2000, 8000),
-    driftEveryMs: sometimes(random, 150, 2000, 8000),
-    wallJumpEveryMs: sometimes(random, 150, 1000, 8000),
-    freezeEveryMs: sometimes(random, 150, 2000, 8000),
-    frozenLeaderEveryMs: sometimes(random, 250, 2000, 6000),
-    commandEveryMs: sometimes(random, 200, 500, 5000),
-    ...drawDiskFaults(random.fork('disk')),
-    crashAtElectionPermille: sometimes(random, 250, 100, 700),
-    crashAtVotePermille: sometimes(random, 250, 100, 700),
-    crashNewLeaderPermille: sometimes(random, 300, 200, 900),
-    crashAtMarkPermille: sometimes(random, 300, 1, 60),
-    crashAtBootPermille: sometimes(random, 200, 100, 500),
-    carouselPermille: sometimes(random, 200, 300, 950),
-  };
-}
-
-function drawDiskFaults(random: SimRandom): Partial<FaultMix> {
-  return {
-    diskErrorEveryMs: sometimes(random, 250, 500, 6000),
-    diskFullEveryMs: sometimes(random, 200, 2000, 8000),
-    failedSyncEveryMs: sometimes(random, 200, 2000, 12_000),
-    damageEveryMs: sometimes(random, 250, 300, 8000),
-    tableRotEveryMs: sometimes(random.fork('tables'), 300, 200, 4000),
-    sickDiskEveryMs: sometimes(random.fork('sick'), 350, 2000, 10_000),
-    strayWriteEveryMs: sometimes(random, 200, 1000, 8000),
-    diskLostEveryMs: sometimes(random, 100, 5000, 20_000),
-  };
-}
-
 function drawMaybes(random: SimRandom): Record<string, number> {
   const maybes: Record<string, number> = {};
   for (const name of MAYBES) if (random.chance(500)) maybes[name] = random.between(50, 950);
@@ -301,8 +251,4 @@ function drawMaybes(random: SimRandom): Record<string, number> {
   // Keep this rate low: each leadership transfer makes writers wait for an election.
   if (random.chance(300)) maybes['unasked-transfer'] = random.between(2, 40);
   return maybes;
-}
-
-function sometimes(random: SimRandom, permille: number, low: number, high: number): number {
-  return random.chance(permille) ? random.between(low, high) : 0;
 }

@@ -5,8 +5,11 @@ import { TIME_MS_MAX } from '../../../src/kv/requests/request.ts';
 import type { RaftTiming } from '../../../src/raft/core.ts';
 import { DEFAULT_FLOW, type FlowLimits } from '../../../src/raft/flow.ts';
 import { DEFAULT_SNAPSHOT_LIMITS, type SnapshotLimits } from '../../../src/replica/transfer/snapshots.ts';
+import { type FaultMix, NO_FAULTS } from '../../faults/mix.ts';
 import type { Workload } from './clients/workload.ts';
 import type { AtlasMode } from './faults/atlas.ts';
+
+export { type FaultMix, NO_FAULTS };
 
 /** Plain data, so that a scenario can hold it. */
 export interface WorldOptions {
@@ -129,102 +132,6 @@ export interface Surroundings {
   /** `watched` detects buffer misuse: file views are overwritten after their event, and sent buffers must not change. */
   readonly ownership: 'watched' | 'trusted';
 }
-
-/** The mean time between faults of each class, in simulated milliseconds. 0 disables a class. */
-export interface FaultMix {
-  readonly crashEveryMs: number;
-  /** A node crashes several times in a row, each time soon after it is back. */
-  readonly restartStormEveryMs: number;
-  /** All nodes crash at once. */
-  readonly blackoutEveryMs: number;
-  readonly crashInsideEveryMs: number;
-  /** The nodes restart gracefully, one after another. */
-  readonly upgradeEveryMs: number;
-  readonly pauseEveryMs: number;
-  readonly slowCpuEveryMs: number;
-  readonly partitionEveryMs: number;
-  readonly oneWayEveryMs: number;
-  /** Links between single pairs of nodes are cut. */
-  readonly partialEveryMs: number;
-  readonly flappingEveryMs: number;
-  readonly resetEveryMs: number;
-  readonly slowNetworkEveryMs: number;
-  readonly slowDiskEveryMs: number;
-  /** One disk hangs or crawls, or all crawl. The calm then ends with the episodes of `sick_disks.ts`. */
-  readonly sickDiskEveryMs: number;
-  readonly driftEveryMs: number;
-  readonly wallJumpEveryMs: number;
-  readonly freezeEveryMs: number;
-  /** The leader is isolated and its clock stops, so it cannot notice that it was replaced. */
-  readonly frozenLeaderEveryMs: number;
-  readonly commandEveryMs: number;
-  /** An operator adds a spare to the group, or removes a member. */
-  readonly memberChangeEveryMs: number;
-  /** A read or a write of a disk fails, once. */
-  readonly diskErrorEveryMs: number;
-  readonly diskFullEveryMs: number;
-  /** A sync fails and its data is never written, even if later syncs succeed. */
-  readonly failedSyncEveryMs: number;
-  /** This fault and the next three damage durable data, on nodes that the atlas allows. */
-  readonly damageEveryMs: number;
-  /** Damages only tables, which a node repairs by itself. */
-  readonly tableRotEveryMs: number;
-  readonly strayWriteEveryMs: number;
-  readonly diskLostEveryMs: number;
-  /** The share of elections after which some node crashes briefly. */
-  readonly crashAtElectionPermille: number;
-  /** The share of votes after which the voter crashes before its sync and restarts at once. */
-  readonly crashAtVotePermille: number;
-  /** The share of new leaders that crash before replicating much, and return about an election later. */
-  readonly crashNewLeaderPermille: number;
-  /** The chance that a node crashes just after reaching a coverage mark. */
-  readonly crashAtMarkPermille: number;
-  /** The share of new leaders that are isolated with a minority, while the previous group is reconnected. */
-  readonly carouselPermille: number;
-  /** The share of starts that crash during recovery. */
-  readonly crashAtBootPermille: number;
-  /** A fault waits for a node to reach one coverage mark, and hits it there: between two steps of a protocol. */
-  readonly aimEveryMs?: number;
-  /** Outages last this share of their usual time, for worlds with short timeouts. Default: 1000. */
-  readonly outagePermille?: number;
-}
-
-export const NO_FAULTS: FaultMix = {
-  crashEveryMs: 0,
-  restartStormEveryMs: 0,
-  blackoutEveryMs: 0,
-  crashInsideEveryMs: 0,
-  upgradeEveryMs: 0,
-  pauseEveryMs: 0,
-  slowCpuEveryMs: 0,
-  partitionEveryMs: 0,
-  oneWayEveryMs: 0,
-  partialEveryMs: 0,
-  flappingEveryMs: 0,
-  resetEveryMs: 0,
-  slowNetworkEveryMs: 0,
-  slowDiskEveryMs: 0,
-  sickDiskEveryMs: 0,
-  driftEveryMs: 0,
-  wallJumpEveryMs: 0,
-  freezeEveryMs: 0,
-  frozenLeaderEveryMs: 0,
-  commandEveryMs: 0,
-  memberChangeEveryMs: 0,
-  diskErrorEveryMs: 0,
-  diskFullEveryMs: 0,
-  failedSyncEveryMs: 0,
-  damageEveryMs: 0,
-  tableRotEveryMs: 0,
-  strayWriteEveryMs: 0,
-  diskLostEveryMs: 0,
-  crashAtElectionPermille: 0,
-  crashAtVotePermille: 0,
-  crashNewLeaderPermille: 0,
-  crashAtMarkPermille: 0,
-  carouselPermille: 0,
-  crashAtBootPermille: 0,
-};
 
 /** The baseline tuning, with nothing unusual. The shrinker moves a failing run's options towards it. */
 export const PLAIN_TUNING: Tuning = {

@@ -42,6 +42,24 @@ export interface Shrunk<S> {
 const FIRST_EFFORT = 10;
 const LONG_EVENTS = 300;
 
+/** Yields changes to the best scenario so far, and gets whether each has made a new best one. */
+export type Changes<S> = Generator<Partial<S>, void, boolean>;
+
+/** ddmin: leaves out ever smaller parts of a list, the later ones first. @param list That of the best scenario. */
+export function* withoutParts<S, T>(
+  list: () => readonly T[],
+  keeping: (kept: readonly T[]) => Partial<S>,
+): Changes<S> {
+  for (let part = Math.ceil(list().length / 2); part >= 1; part = Math.ceil(part / 2)) {
+    const before = list().length;
+    for (let end = before; end > 0; end -= part) {
+      const items = list();
+      yield keeping([...items.slice(0, Math.max(0, end - part)), ...items.slice(end)]);
+    }
+    if (part === 1 && list().length === before) return;
+  }
+}
+
 export class Reducer<S extends { readonly noise: number }> {
   /** The smallest failing scenario so far. */
   best: S;
@@ -77,20 +95,17 @@ export class Reducer<S extends { readonly noise: number }> {
     return await this.#attempt(candidate, isLong ? Math.ceil(noises / 2) : noises);
   }
 
-  /** ddmin: leaves out ever smaller parts of a list, the later ones first. */
   async minimize<T>(
     list: (scenario: S) => readonly T[],
     keeping: (kept: readonly T[]) => Partial<S>,
   ): Promise<void> {
-    for (let part = Math.ceil(list(this.best).length / 2); part >= 1 && !this.#isOver();) {
-      const before = list(this.best).length;
-      for (let end = before; end > 0 && !this.#isOver(); end -= part) {
-        const items = list(this.best);
-        await this.change(keeping([...items.slice(0, Math.max(0, end - part)), ...items.slice(end)]));
-      }
-      if (part === 1 && list(this.best).length === before) return;
-      part = Math.ceil(part / 2);
-    }
+    await this.follow(withoutParts(() => list(this.best), keeping));
+  }
+
+  /** Tries each of the changes. */
+  async follow(changes: Changes<S>): Promise<void> {
+    for (let next = changes.next(false); !next.done && !this.#isOver();)
+      next = changes.next(await this.change(next.value));
   }
 
   #isOver(): boolean {

@@ -30,7 +30,12 @@ export interface RunResult {
   /** The features that the run's storm has combined. */
   readonly features?: readonly (readonly string[])[];
   /** Only for a user's lab. The timeline of faults and operations is empty unless the run failed. */
-  readonly lab?: { readonly successes: number; readonly timeline: string };
+  readonly lab?: {
+    readonly successes: number;
+    readonly timeline: string;
+    /** The marks that the run has passed only while their condition was false. */
+    readonly missedMarks: readonly string[];
+  };
 }
 
 export interface Failure {

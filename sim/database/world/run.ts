@@ -2,7 +2,7 @@
 import { startAudit } from './audit/profiles.ts';
 import { checkIdleActivity } from './checks/rest.ts';
 import type { FaultAction } from './faults/faults.ts';
-import { Nemesis } from './faults/nemesis.ts';
+import { WorldNemesis } from './faults/nemesis.ts';
 import { featuresOf } from './features.ts';
 import { hasSwitch } from './options.ts';
 import { PROFILES } from './profiles/all.ts';
@@ -69,7 +69,7 @@ function runPhases(world: World, profile: Profile | undefined): void {
 function storm(world: World, stormMs: number): void {
   for (const machine of world.machines) if (world.members.isWanted(machine.id)) world.lifecycle.boot(machine);
   for (const client of world.clients) client.start();
-  const nemesis = world.script === null ? new Nemesis(world) : null;
+  const nemesis = world.script === null ? new WorldNemesis(world) : null;
   nemesis?.start();
   for (const { atUs, ...action } of world.script?.strokes ?? []) {
     // Shrinking may have shortened the run, so skip faults that are scheduled after its end.

@@ -10,8 +10,7 @@ import { EnvelopeError } from '../../../src/base/errors.ts';
 import { describeRequest as describeAudited } from '../model/request.ts';
 import type { ClientRequest } from './clients/client_request.ts';
 import { type Batch, describeRequest } from './clients/workload.ts';
-import { faultProblem } from './faults/fault_shape.ts';
-import { describeFault, type TimedFault } from './faults/faults.ts';
+import { describeFault, faultProblem, type TimedFault } from './faults/faults.ts';
 import { completeOptions, type WorldOptions } from './options.ts';
 import { optionsProblem } from './options_shape.ts';
 

@@ -5,6 +5,7 @@ import type { LogFields } from '../../../src/io/logger.ts';
 import type { Address, Network } from '../../../src/io/network.ts';
 import type { Node, NodeOptions } from '../../../src/server/node/node.ts';
 import type { History } from '../../check/history.ts';
+import type { CrashShapes } from '../../env/disk.ts';
 import type { SimNetwork } from '../../env/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { Scheduler } from '../../env/scheduler.ts';
@@ -34,7 +35,7 @@ export interface NodeHooks {
 export interface NodeControl {
   readonly hooks: NodeHooks;
   boot(machine: Machine): void;
-  crash(machine: Machine): void;
+  crash(machine: Machine, shapes?: CrashShapes): void;
   kill(machine: Machine): void;
   stopInOrder(machine: Machine): void;
   settings(id: number): Settings;

@@ -11,10 +11,10 @@ import { counterLab } from './counter_lab.ts';
 const OPTIONS = { stormMs: 0, replay: '', commit: null };
 const { model: _model, ...UNJUDGED } = counterLab() as Lab;
 const add = (atMs: number, client = 1) => ({ atUs: atMs * 1000, client, op: { type: 'add' } });
-const crash = (atMs: number) =>
-  ({ kind: 'crash', hosts: ['machine1'], atUs: atMs * 1000, forMs: 10 }) as const;
+const crash = (atMs: number) => ({ kind: 'crash', node: 'machine1', atUs: atMs * 1000, forMs: 10 }) as const;
 const scenarioOf = (events: Partial<LabScenario>): LabScenario => ({
   ...{ seed: '1', noise: 0, nodes: 0, clients: 2, stormMs: 1000, faults: [], operations: [] },
+  ...{ draws: 'by time', networkDelayMsMax: 5, syncMsMax: 60, rareBranches: true },
   ...events,
 });
 

@@ -1,7 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { drawScenario, encodeScenario, parseScenario } from '../../../sim/lab/scenario.ts';
+import { drawScenario } from '../../../sim/lab/scenario.ts';
+import { encodeScenario, parseScenario } from '../../../sim/lab/scenario_file.ts';
 import { settingsOf } from '../../../sim/lab/settings.ts';
 import { playedWithDisk } from './played_with_disk.ts';
 import { played, program, written } from './programs.ts';
@@ -125,8 +126,8 @@ describe("a process's disk", () => {
       };
       const settings = settingsOf({ processes: { app: import.meta.url }, faults });
       const saved = parseScenario(encodeScenario(drawScenario(settings, '1'), 'lab'), 'file', settings);
-      return new Set(saved.faults.map(({ losesPower }) => losesPower));
+      return new Set(saved.faults.map(({ kind }) => kind));
     });
-    expect([none, some, all]).toEqual([new Set([undefined]), new Set([undefined, true]), new Set([true])]);
+    expect([none, some, all]).toEqual([new Set(['kill']), new Set(['kill', 'crash']), new Set(['crash'])]);
   });
 });

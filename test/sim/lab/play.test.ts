@@ -2,7 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { type Lab, playLab } from '../../../sim/index.ts';
 import { play } from '../../../sim/lab/play.ts';
 import { recordLab } from '../../../sim/lab/record_lab.ts';
-import { drawScenario, encodeScenario, parseScenario } from '../../../sim/lab/scenario.ts';
+import { drawScenario } from '../../../sim/lab/scenario.ts';
+import { encodeScenario, parseScenario } from '../../../sim/lab/scenario_file.ts';
 import { settingsOf } from '../../../sim/lab/settings.ts';
 import { shrinkLab } from '../../../sim/lab/shrink.ts';
 import { formatTranscript } from '../../../sim/report/transcript.ts';
@@ -35,10 +36,10 @@ describe('a lab', () => {
     const options = { check: 'model', runsMax: 2000, noises: 6, isOver: () => false, onProgress: () => {} };
     const { scenario, result } =
       (await shrinkLab(lab, failed.scenario, options)) ?? expect.fail('not reproduced');
-    expect(scenario.faults).toMatchObject([{ kind: 'crash', hosts: ['machine1'] }]);
+    expect(scenario.faults).toMatchObject([{ kind: 'crash', node: 'machine1' }]);
     expect(scenario.operations).toHaveLength(2);
     expect(result.lab?.timeline).toMatch(
-      /add -> 1\n.*machine 1 crashes\n.*machine 1 starts again\n.*add -> 1/,
+      /add -> 1\n.*machine 1 crashes\n.*machine 1 loses a save that had not ended\n.*machine 1 starts again\n.*add -> 1/,
     );
     const saved = parseScenario(encodeScenario(scenario, 'lab.mjs'), 'saved.json', settingsOf(lab));
     expect((await play(lab, saved)).result).toEqual(result);
@@ -307,9 +308,11 @@ describe('mistakes', () => {
     [{ machines: 0 }, 'a lab needs nodes'],
     [{ nodes: '3' }, "nodes takes a whole number from 0 to 31, not '3'"],
     [{ clients: 0 }, 'clients takes a whole number from 1'],
+    [{ draw: undefined }, 'draw and perform go together'],
+    [{ faults: { others: true } }, "faults.others takes 'drawn' or 'off'"],
     [{ perform: undefined }, 'draw and perform go together'],
     [{ startClient() {} }, 'either draw and perform, or startClient'],
-    [{ faults: { crashesEveryMs: 5 } }, 'faults.crashesEveryMs is not known'],
+    [{ faults: { crashesEveryMs: 5 } }, "faults has no field 'crashesEveryMs'; did you mean 'crashEveryMs'?"],
     [
       { faults: { clockDriftPpmMax: 500_000 } },
       'faults.clockDriftPpmMax takes a whole number from 1 to 499999',
@@ -321,19 +324,29 @@ describe('mistakes', () => {
     await expect(playLab({ ...QUIET, ...change }, '1')).rejects.toThrow(message);
   });
 
+  it('in the options of playLab are refused', async () => {
+    await expect(playLab(QUIET, 1, { stormMS: 5 } as object)).rejects.toThrow(
+      "no field 'stormMS'; did you mean 'stormMs'?",
+    );
+  });
+
   it.each<[object, string]>([
-    [{ format: 2 }, '"format": 1'],
+    [{ format: 3 }, '"format": 2'],
     [{ nodes: 3 }, '`nodes` is not a whole number from 0 to 0'],
-    [{ faults: [{ atUs: 500_000, forMs: 1, kind: 'crash', hosts: ['machine1'] }] }, 'comes after the storm'],
-    [{ faults: [{ atUs: 1, forMs: 1, kind: 'drift', hosts: ['client1'] }] }, '`faults[0].ppm` is not'],
+    [{ faults: [{ atUs: 500_000, forMs: 1, kind: 'crash', node: 'machine1' }] }, 'comes after the storm'],
+    [{ faults: [{ atUs: 1, forMs: 1, kind: 'drift', node: 'client1' }] }, 'in `faults[0]`, ppm is not'],
     [
-      { faults: [{ atUs: 1, forMs: 0, kind: 'damage', how: 'rot', which: 0, where: 0, hosts: ['client1'] }] },
-      'must list a machine',
+      {
+        faults: [
+          { atUs: 1, forMs: 0, kind: 'damage', how: 'rot', file: 'any', which: 0, where: 0, node: 'client1' },
+        ],
+      },
+      'node is not a machine',
     ],
     [{ faults: [null] }, '`faults[0].atUs` is not'],
     [
-      { faults: [{ atUs: 1, forMs: 1, kind: 'crash', hosts: ['machine2'] }] },
-      '`faults[0].hosts` must list one of machine1,',
+      { faults: [{ atUs: 1, forMs: 1, kind: 'crash', node: 'machine2' }] },
+      'in `faults[0]`, node is not one of machine1,',
     ],
     [
       { operations: [{ atUs: 1, client: 3, op: 1 }] },

@@ -5,7 +5,8 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Lab } from '../../../sim/lab/lab.ts';
 import { freshEngine } from '../../../sim/lab/postgres/engine.ts';
 import { recordLab } from '../../../sim/lab/record_lab.ts';
-import { drawScenario, encodeScenario, parseScenario } from '../../../sim/lab/scenario.ts';
+import { drawScenario } from '../../../sim/lab/scenario.ts';
+import { encodeScenario, parseScenario } from '../../../sim/lab/scenario_file.ts';
 import { settingsOf } from '../../../sim/lab/settings.ts';
 import { IS_LONG } from '../../long.ts';
 import { played, program, written } from './programs.ts';
@@ -318,12 +319,16 @@ describe('PostgreSQL in a lab', { timeout: 60_000 }, () => {
 
   it('draws faults for the database unless it is spared, and saves them', () => {
     const kindsFor = (postgres: NonNullable<Lab['postgres']>): string[] => {
-      const settings = settingsOf({ postgres, processes: { app: program('') } });
+      const settings = settingsOf({
+        postgres,
+        processes: { app: program('') },
+        faults: { crashEveryMs: 2000, pauseEveryMs: 2000, partitionEveryMs: 2000 },
+      });
       const text = encodeScenario(drawScenario(settings, '1', 30_000), 'lab');
       const { faults } = parseScenario(text, 'file', settings);
-      return [...new Set(faults.flatMap(({ kind, hosts }) => (hosts[0] === 'postgres1' ? [kind] : [])))];
+      return [...new Set(faults.map(({ kind }) => kind))];
     };
-    expect(kindsFor(true).sort()).toEqual(['crash', 'partition', 'pause', 'stall']);
+    expect(kindsFor(true).sort()).toEqual(['crash', 'cut', 'pause']);
     expect(kindsFor({ faults: false })).toEqual([]);
     expect(() => kindsFor('yes' as never)).toThrow('postgres takes true');
     expect(() => settingsOf({ postgres: true, processes: { postgres: program('') } })).toThrow(

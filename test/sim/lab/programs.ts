@@ -23,7 +23,7 @@ export async function played(lab: Lab, seed = '1') {
   const { result, world } = await play({ faults: {}, check() {}, ...lab }, seed);
   const { lines } = world.processes.output;
   const stdout = lines.flatMap(({ stream, text }) => (stream === 'stdout' ? [text] : []));
-  return { ...result, lines, stdout, events: world.hosts.struck.map(({ text }) => text) };
+  return { ...result, lines, stdout, events: world.injector.struck.map(({ text }) => text) };
 }
 
 export async function simulated(file: string, ...args: string[]) {

@@ -43,7 +43,7 @@ describe('runLab', () => {
       [{ stormMs: Number.NaN }, 'stormMs takes a whole number from 0 to 1000000000, not NaN'],
       [{ calmMs: undefined }, 'calmMs takes'],
       [{ faults: { crashEveryMs: -5 } }, 'faults.crashEveryMs takes'],
-      [{ faults: { crashesEveryMs: 5 } }, 'faults.crashesEveryMs is not known; there are crashEveryMs,'],
+      [{ faults: { crashesEveryMs: 5 } }, "faults has no field 'crashesEveryMs'"],
     ];
     for (const [change, message] of refused) {
       expect(() => runLab({ ...options, ...change } as LabOptions)).toThrow(message);

@@ -3,8 +3,8 @@
 import { PEER_REVISION } from '../../../../src/base/peer_revision.ts';
 import { startUpgrade } from '../../world/audit/upgrade.ts';
 import { compareReplicas } from '../../world/checks/replica_equality.ts';
-import { faultProblem } from '../../world/faults/fault_shape.ts';
 import type { FaultAction } from '../../world/faults/faults.ts';
+import { faultProblem } from '../../world/faults/faults.ts';
 import type { Machine } from '../../world/machine.ts';
 import { blocks } from '../../world/oracle/call.ts';
 import { type Actor, allOf } from '../../world/profiles/profile.ts';

@@ -3,13 +3,8 @@
 import { groupOfShard } from '../../../../src/kv/shard/shard_group.ts';
 import { FIRST_GROUP } from '../../../../src/server/options/node_options.ts';
 import type { SimRandom } from '../../../env/random.ts';
-import {
-  drawDamage,
-  drawDiskError,
-  drawFailedSync,
-  drawStrayWrite,
-  drawTableRot,
-} from '../../world/faults/disk_nemesis.ts';
+import { drawDiskError, drawFailedSync } from '../../../faults/nemesis.ts';
+import { drawDamage, drawStrayWrite, drawTableRot, WRITTEN } from '../../world/faults/disk_nemesis.ts';
 import {
   type FaultAction,
   type OperatorCommand,
@@ -76,8 +71,8 @@ const FAULTS: readonly Draw[] = [
   },
   (random, node) =>
     random.pick([
-      drawDiskError(node, random),
-      drawFailedSync(node, random),
+      drawDiskError(node, random, WRITTEN),
+      drawFailedSync(node, random, WRITTEN),
       { kind: 'disk-short', node, of: random.pick(['space-at-sync', 'descriptors']) },
     ]),
   (random, _node, world) => [...flushed(world), { fault: drawTableRot(victimIn(world), random) }],

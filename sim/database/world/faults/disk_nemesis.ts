@@ -1,37 +1,14 @@
-/** Draws disk faults: transient errors and permanent damage. */
+/** Draws permanent damage to a node's files. */
 
 import type { FileKind } from '../../../env/disk.ts';
 import type { SimRandom } from '../../../env/random.ts';
+import type { DiskFault } from '../../../faults/disk_fault.ts';
 import type { Atlas } from './atlas.ts';
-import type { DiskFaultAction } from './disk_faults.ts';
 
 const DAMAGED: readonly FileKind[] = ['log', 'log', 'log', 'table', 'table', 'manifest', 'vote', 'current'];
-const WRITTEN: readonly (FileKind | 'any')[] = ['log', 'log', 'vote', 'table', 'manifest', 'any'];
+export const WRITTEN: readonly (FileKind | 'any')[] = ['log', 'log', 'vote', 'table', 'manifest', 'any'];
 
-/** Draws a read or write error. Any node may get one. */
-export function drawDiskError(node: number, random: SimRandom): DiskFaultAction {
-  return {
-    kind: 'disk-error',
-    node,
-    operation: random.pick(['read', 'write']),
-    file: random.pick(WRITTEN),
-    after: random.between(1, 12),
-    seen: 'at-crash',
-  };
-}
-
-export function drawFailedSync(node: number, random: SimRandom): DiskFaultAction {
-  return {
-    kind: 'disk-error',
-    node,
-    operation: 'sync',
-    file: random.pick(WRITTEN),
-    after: random.between(1, 10),
-    seen: random.pick(['at-crash', 'at-once']),
-  };
-}
-
-export function drawDamage(node: number, random: SimRandom): DiskFaultAction {
+export function drawDamage(node: number, random: SimRandom): DiskFault {
   return {
     kind: 'damage',
     node,
@@ -42,7 +19,7 @@ export function drawDamage(node: number, random: SimRandom): DiskFaultAction {
   };
 }
 
-export function drawTableRot(node: number, random: SimRandom): DiskFaultAction {
+export function drawTableRot(node: number, random: SimRandom): DiskFault {
   return {
     kind: 'damage',
     node,
@@ -53,7 +30,7 @@ export function drawTableRot(node: number, random: SimRandom): DiskFaultAction {
   };
 }
 
-export function drawStrayWrite(node: number, random: SimRandom): DiskFaultAction {
+export function drawStrayWrite(node: number, random: SimRandom): DiskFault {
   return {
     kind: 'stray-write',
     node,

@@ -1,34 +1,15 @@
-/**
- * Injects faults at the mean intervals that the seed drew. It aims them by the world's state, but each fault is plain data
- * that replays without the nemesis. It may take down any number of nodes at once.
- */
-import type { SyncKind } from '../../../env/disk.ts';
+/** Runs the nemesis of `sim/faults` in a world, and adds the faults that it aims by the state of Raft, and an operator's commands. */
 import type { SimRandom } from '../../../env/random.ts';
+import { endOf, type Fault } from '../../../faults/fault.ts';
+import { Nemesis, type Target } from '../../../faults/nemesis.ts';
 import type { FaultMix } from '../options.ts';
 import type { WorldState } from '../state.ts';
-import {
-  drawDamage,
-  drawDiskError,
-  drawFailedSync,
-  drawStrayWrite,
-  drawTableRot,
-  pickDamageable,
-} from './disk_nemesis.ts';
+import { drawDamage, drawStrayWrite, drawTableRot, pickDamageable, WRITTEN } from './disk_nemesis.ts';
 import type { FaultAction, OperatorCommand, Route } from './faults.ts';
 
 const US_PER_MS = 1000;
-const YEAR_MS = 365 * 86_400_000;
 const BOOT_ALL_EVERY_MS = 2000;
-const SICK_SYNCS: readonly (SyncKind | 'any')[] = [
-  'any',
-  'any',
-  'any',
-  'log',
-  'vote',
-  'table',
-  'manifest',
-  'directory',
-];
+const KILL_PERMILLE = 200;
 /** A crash just after a node reaches one of these coverage marks is especially likely to expose a bug. */
 const HOT_MARKS: ReadonlySet<string> = new Set([
   'copies of an earlier term do not count',
@@ -41,11 +22,12 @@ const HOT_MARKS: ReadonlySet<string> = new Set([
   'a vector checkpoint gets its name',
 ]);
 
-export class Nemesis {
+export class WorldNemesis {
   readonly #world: WorldState;
   readonly #random: SimRandom;
   readonly #faults: FaultMix;
   readonly #nodes: readonly number[];
+  readonly #nemesis: Nemesis<number>;
   #stopped = false;
   /** The routes that were cut to isolate the previous new leader; see `#turnCarousel`. */
   #exiled: readonly Route[] | null = null;
@@ -58,6 +40,16 @@ export class Nemesis {
     this.#random = world.random.fork('nemesis');
     this.#faults = world.options.faults;
     this.#nodes = world.machines.map(({ id }) => id);
+    const target: Target<number> = {
+      hosts: this.#nodes,
+      files: WRITTEN,
+      killPermille: KILL_PERMILLE,
+      after: (us, task) => this.#afterUs(us, task),
+      strike: (fault, forMs) => this.#strike(fault, forMs),
+      isUp: (node) => this.#isUp(node),
+      leader: () => this.#leader(),
+    };
+    this.#nemesis = new Nemesis(target, this.#faults, this.#random);
   }
 
   start(): void {
@@ -66,109 +58,33 @@ export class Nemesis {
     this.#world.onMark = (node, name) => this.#onMark(node, name);
     this.#world.onBoot = (node) => this.#onBoot(node);
     this.#world.onVote = (node) => this.#onVote(node);
-    this.#repeat(faults.crashEveryMs, () => this.#crash(this.#pick(), this.#drawDowntimeMs()));
-    this.#repeat(faults.restartStormEveryMs, () => this.#startRestartStorm());
-    this.#repeat(faults.blackoutEveryMs, () => this.#blackout());
-    this.#repeat(faults.crashInsideEveryMs, () => this.#crashInside());
-    this.#repeat(faults.upgradeEveryMs, () => this.#upgrade());
-    this.#repeat(faults.pauseEveryMs, () => {
-      const node = this.#pick();
-      this.#injectFor({ kind: 'pause', node }, { kind: 'resume', node }, this.#draw(10, 3000));
-    });
-    this.#repeat(faults.slowCpuEveryMs, () => {
-      const node = this.#pick();
-      const taskUs = this.#random.pick([100, 1000, 10_000]);
-      const normal = { kind: 'slow-cpu', node, taskUs: 0 } as const;
-      this.#injectFor({ kind: 'slow-cpu', node, taskUs }, normal, this.#draw(100, 4000));
-    });
-    this.#repeat(faults.partitionEveryMs, () => this.#partition('both ways'));
-    this.#repeat(faults.oneWayEveryMs, () => this.#partition('one way'));
-    this.#repeat(faults.partialEveryMs, () => this.#partial());
-    this.#repeat(faults.flappingEveryMs, () => this.#flap());
-    this.#repeat(faults.resetEveryMs, () => {
-      const [node, peer] = this.#pickPair();
-      if (node !== peer) this.#inject({ kind: 'reset', node, peer });
-    });
-    this.#repeat(faults.slowNetworkEveryMs, () => {
-      const { longTailPermille } = this.#world.options.surroundings;
-      const normal = { kind: 'slow-network', longTailPermille } as const;
-      const slow = { kind: 'slow-network', longTailPermille: this.#draw(100, 600) } as const;
-      this.#injectFor(slow, normal, this.#draw(100, 3000));
-    });
-    this.#repeat(faults.slowDiskEveryMs, () => {
-      const node = this.#pick();
-      const factor = this.#random.pick([10, 100]);
-      const normal = { kind: 'slow-disk', node, factor: 1 } as const;
-      this.#injectFor({ kind: 'slow-disk', node, factor }, normal, this.#draw(100, 4000));
-    });
-    this.#repeat(faults.sickDiskEveryMs, () => this.#sickenDisks());
-    this.#repeat(faults.driftEveryMs, () => {
-      const ppm = this.#random.pick([-300_000, -20_000, 0, 20_000, 300_000]);
-      this.#inject({ kind: 'drift', node: this.#pick(), ppm });
-    });
-    this.#repeat(faults.wallJumpEveryMs, () => {
-      const node = this.#pick();
-      if (this.#random.chance(700)) {
-        this.#inject({ kind: 'wall-jump', node, ms: this.#draw(-3_600_000, 3_600_000) });
-        return;
-      }
-      const ms = this.#draw(1, 20) * YEAR_MS;
-      const back = { kind: 'wall-jump', node, ms: -ms } as const;
-      this.#injectFor({ kind: 'wall-jump', node, ms }, back, this.#draw(10, 5000));
-    });
-    this.#repeat(faults.freezeEveryMs, () => {
-      const node = this.#pick();
-      this.#injectFor({ kind: 'freeze', node }, { kind: 'thaw', node }, this.#draw(10, 3000));
-    });
-    this.#repeat(faults.frozenLeaderEveryMs, () => this.#frozenLeader());
-    this.#repeat(faults.commandEveryMs, () => {
-      const subject = this.#pick();
+    this.#nemesis.start();
+    this.#nemesis.repeat(faults.commandEveryMs, () => {
+      const subject = this.#nemesis.pick();
       const isPromotion = this.#world.members.committed.learners.includes(subject);
       const transfer = `MEMBER ${isPromotion ? 'PROMOTE' : 'TRANSFER'} ${subject}` as const;
       const text = this.#random.pick<OperatorCommand>(['MERGE', 'FLUSH', 'MEMBER LIST', transfer]);
-      this.#inject({ kind: 'command', node: this.#pick(), text });
+      this.#inject({ kind: 'command', node: this.#nemesis.pick(), text });
     });
-    this.#repeat(faults.memberChangeEveryMs, () => this.#changeMembers());
-    this.#repeat(faults.diskErrorEveryMs, () => this.#inject(drawDiskError(this.#pick(), this.#random)));
-    this.#repeat(faults.diskFullEveryMs, () => {
-      const node = this.#pick();
-      const leftBytes = this.#random.pick([0, 100, 5000]);
-      const lacking = this.#random.pick(['space', 'space-at-sync', 'descriptors'] as const);
-      this.#injectFor(
-        lacking === 'space'
-          ? { kind: 'disk-full', node, leftBytes }
-          : { kind: 'disk-short', node, of: lacking },
-        { kind: 'disk-free', node },
-        this.#draw(50, 4000),
-      );
-    });
-    this.#repeat(faults.failedSyncEveryMs, () => this.#inject(drawFailedSync(this.#pick(), this.#random)));
-    this.#repeat(faults.damageEveryMs, () => this.#harm(drawDamage));
-    this.#repeat(faults.tableRotEveryMs, () => this.#harm(drawTableRot));
-    this.#repeat(faults.strayWriteEveryMs, () => this.#harm(drawStrayWrite));
-    this.#repeat(faults.diskLostEveryMs, () => this.#harm((node) => ({ kind: 'disk-lost', node })));
-    this.#repeat(faults.aimEveryMs ?? 0, () => {
+    this.#nemesis.repeat(faults.memberChangeEveryMs, () => this.#changeMembers());
+    this.#nemesis.startDiskErrors();
+    this.#nemesis.repeat(faults.damageEveryMs, () => this.#harm(drawDamage));
+    this.#nemesis.repeat(faults.tableRotEveryMs, () => this.#harm(drawTableRot));
+    this.#nemesis.repeat(faults.strayWriteEveryMs, () => this.#harm(drawStrayWrite));
+    this.#nemesis.repeat(faults.diskLostEveryMs, () => this.#harm((node) => ({ kind: 'disk-lost', node })));
+    this.#nemesis.repeat(faults.aimEveryMs ?? 0, () => {
       // No node has reached the last target again.
-      if (this.#aimedMark !== null) this.#hit(this.#leader() ?? this.#pick());
+      if (this.#aimedMark !== null) this.#hit(this.#leader() ?? this.#nemesis.pick());
       const hot = [...this.#marks].filter((name) => HOT_MARKS.has(name));
       const targets = hot.length > 0 && this.#random.chance(200) ? hot : [...this.#marks];
       if (targets.length > 0) this.#aimedMark = this.#random.pick(targets);
     });
     // Restart stopped nodes regularly, because a crash inside a disk operation schedules no restart.
-    this.#repeat(this.#outageMs(BOOT_ALL_EVERY_MS), () => this.#bootAll());
+    this.#nemesis.repeat(this.#nemesis.outageMs(BOOT_ALL_EVERY_MS), () => this.#bootAll());
   }
 
   stop(): void {
     this.#stopped = true;
-  }
-
-  #repeat(everyMs: number, fault: () => void): void {
-    if (everyMs === 0) return;
-    const next = (): void => {
-      fault();
-      this.#after(this.#draw(1, 2 * everyMs), next);
-    };
-    this.#after(this.#draw(1, 2 * everyMs), next);
   }
 
   #changeMembers(): void {
@@ -197,7 +113,7 @@ export class Nemesis {
   #pickAsked(): number {
     const { members } = this.#world;
     const able = this.#nodes.filter((node) => this.#isUp(node) && members.isMember(node));
-    return able.length > 0 && this.#random.chance(850) ? this.#random.pick(able) : this.#pick();
+    return able.length > 0 && this.#random.chance(850) ? this.#random.pick(able) : this.#nemesis.pick();
   }
 
   /** The spare starts either before or after MEMBER ADD. */
@@ -208,50 +124,6 @@ export class Nemesis {
     if (this.#random.chance(500)) start();
     this.#inject({ kind: 'member', node: this.#pickAsked(), change: 'add', subject: spare });
     this.#after(this.#draw(1, 1500), start);
-  }
-
-  #crash(node: number, downMs: number, killPermille = 200): void {
-    if (this.#isUp(node)) this.#inject({ kind: this.#random.chance(killPermille) ? 'kill' : 'crash', node });
-    this.#after(this.#outageMs(downMs), () => this.#boot(node));
-  }
-
-  #startRestartStorm(): void {
-    const node = this.#pick();
-    const leader = this.#leader();
-    // Slow the leader down, so that its replies to the node's old process arrive after the node has restarted.
-    if (leader !== null && leader !== node && this.#random.chance(500)) {
-      const factor = this.#random.pick([10, 100]);
-      const normal = { kind: 'slow-disk', node: leader, factor: 1 } as const;
-      this.#injectFor({ kind: 'slow-disk', node: leader, factor }, normal, this.#draw(500, 2000));
-    }
-    this.#restartStorm(node, this.#draw(2, 6));
-  }
-
-  #restartStorm(node: number, crashes: number): void {
-    if (crashes === 0) return;
-    this.#crash(node, this.#draw(1, 50));
-    this.#after(this.#draw(51, 300), () => this.#restartStorm(node, crashes - 1));
-  }
-
-  #blackout(): void {
-    for (const node of this.#nodes) this.#crash(node, this.#draw(1, 2000));
-  }
-
-  #crashInside(): void {
-    const node = this.#pick();
-    this.#inject({ kind: 'crash-inside', node, operation: this.#draw(1, 40) });
-  }
-
-  #upgrade(): void {
-    let atMs = 0;
-    for (const node of this.#nodes) {
-      this.#after(atMs, () => {
-        if (this.#isUp(node)) this.#inject({ kind: 'stop', node });
-      });
-      const backMs = atMs + this.#draw(100, 800);
-      this.#after(backMs, () => this.#boot(node));
-      atMs = backMs + this.#draw(0, 1000);
-    }
   }
 
   /** Faults just after an election expose votes and entries that were not durable in time. */
@@ -266,10 +138,10 @@ export class Nemesis {
     if (this.#random.chance(crashNewLeaderPermille)) {
       const { electionTimeoutMs } = this.#world.options.timing;
       const downMs = this.#draw(electionTimeoutMs >> 2, 4 * electionTimeoutMs);
-      this.#afterUs(this.#random.below(this.#roundTripUs()), () => this.#crash(leader, downMs));
+      this.#afterUs(this.#random.below(this.#roundTripUs()), () => this.#nemesis.crash(leader, downMs));
     } else if (this.#random.chance(crashAtElectionPermille)) {
-      const node = this.#pick();
-      this.#after(this.#random.below(20), () => this.#crash(node, this.#draw(1, 400)));
+      const node = this.#nemesis.pick();
+      this.#after(this.#random.below(20), () => this.#nemesis.crash(node, this.#draw(1, 400)));
     }
   }
 
@@ -317,40 +189,23 @@ export class Nemesis {
     const downMs = this.#random.chance(500)
       ? this.#draw(1, 50)
       : this.#draw(electionTimeoutMs, 4 * electionTimeoutMs);
-    this.#afterUs(this.#random.below(this.#roundTripUs()), () => this.#crash(node, downMs));
+    this.#afterUs(this.#random.below(this.#roundTripUs()), () => this.#nemesis.crash(node, downMs));
   }
 
   /** Crashes, pauses or isolates the node, within about one message of now. */
   #hit(node: number): void {
     const forMs = this.#draw(1, 4 * this.#world.options.timing.electionTimeoutMs);
     const others = this.#nodes.filter((other) => other !== node);
-    const [outward, inward] = [
-      others.map((to): Route => [node, to]),
-      others.map((from): Route => [from, node]),
-    ];
-    const routes = this.#random.pick([outward, inward, [...outward, ...inward]]);
-    const [fault, undo] = this.#random.pick<readonly [FaultAction, FaultAction | null]>([
-      [{ kind: this.#random.pick(['crash', 'kill']), node }, null],
-      [
-        { kind: 'pause', node },
-        { kind: 'resume', node },
-      ],
-      [
-        { kind: 'cut', routes },
-        { kind: 'join', routes },
-      ],
-    ]);
+    const fault = this.#nemesis.drawHit(node, others);
     this.#aimedMark = null;
     this.#afterUs(this.#random.pick([0, this.#random.below(this.#roundTripUs())]), () => {
-      if (!this.#isUp(node) || (fault.kind === 'cut' && routes.length === 0)) return;
-      this.#inject(fault);
-      this.#after(forMs, () => (undo === null ? this.#boot(node) : this.#inject(undo)));
+      if (this.#isUp(node) && (fault.kind !== 'cut' || others.length > 0)) this.#strike(fault, forMs);
     });
   }
 
   #onBoot(node: number): void {
     if (this.#stopped || !this.#random.chance(this.#faults.crashAtBootPermille)) return;
-    this.#afterUs(this.#random.below(4 * this.#syncUs()), () => this.#crash(node, this.#draw(1, 20)));
+    this.#afterUs(this.#random.below(4 * this.#syncUs()), () => this.#nemesis.crash(node, this.#draw(1, 20)));
   }
 
   #syncUs(): number {
@@ -365,92 +220,15 @@ export class Nemesis {
   /** Crashes a voter before its vote is durable, and restarts it during the same election. */
   #onVote(node: number): void {
     if (this.#stopped || !this.#random.chance(this.#faults.crashAtVotePermille)) return;
-    this.#afterUs(this.#random.below(this.#syncUs()), () => this.#crash(node, this.#draw(1, 20), 500));
-  }
-
-  /** Cuts a group of nodes off from the others, clients not included; often the leader alone. */
-  #partition(how: 'both ways' | 'one way'): void {
-    const leader = this.#leader();
-    const alone = leader !== null && this.#random.chance(500);
-    const inside = this.#nodes.filter((node) => (alone ? node === leader : this.#random.chance(500)));
-    const outside = this.#nodes.filter((node) => !inside.includes(node));
-    const inward = this.#random.chance(500);
-    const routes: Route[] = [];
-    for (const a of inside) {
-      for (const b of outside) {
-        if (how === 'both ways') routes.push([a, b], [b, a]);
-        else routes.push(inward ? [b, a] : [a, b]);
-      }
-    }
-    this.#cut(routes, this.#draw(10, 5000));
-  }
-
-  #partial(): void {
-    const routes: Route[] = [];
-    for (const a of this.#nodes) {
-      for (const b of this.#nodes) if (a < b && this.#random.chance(400)) routes.push([a, b], [b, a]);
-    }
-    this.#cut(routes, this.#draw(10, 5000));
-  }
-
-  #flap(): void {
-    const [a, b] = this.#pickPair();
-    if (a === b) return;
-    let atMs = 0;
-    for (let i = this.#draw(3, 12); i > 0; i--) {
-      const cutMs = this.#draw(5, 200);
-      this.#after(atMs, () =>
-        this.#cut(
-          [
-            [a, b],
-            [b, a],
-          ],
-          cutMs,
-        ),
-      );
-      atMs += cutMs + this.#draw(5, 300);
-    }
-  }
-
-  /** Usually hits one disk, often the leader's. */
-  #sickenDisks(): void {
-    const random = this.#random;
-    const isAll = random.chance(200);
-    const one = (random.chance(500) ? this.#leader() : null) ?? this.#pick();
-    const of = random.pick(SICK_SYNCS);
-    const syncMs = !isAll && random.chance(600) ? null : random.pick([200, 600, 2000]);
-    const forMs = this.#draw(500, 7000);
-    for (const node of isAll ? this.#nodes : [one]) {
-      const fault: FaultAction =
-        syncMs === null ? { kind: 'disk-hangs', node, of } : { kind: 'disk-crawls', node, of, syncMs };
-      this.#injectFor(fault, { kind: 'disk-recovers', node }, forMs);
-    }
-  }
-
-  #frozenLeader(): void {
-    const node = this.#leader();
-    if (node === null || this.#nodes.length < 3) return;
-    const routes = this.#nodes.flatMap((other): Route[] =>
-      other === node
-        ? []
-        : [
-            [node, other],
-            [other, node],
-          ],
+    this.#afterUs(this.#random.below(this.#syncUs()), () =>
+      this.#nemesis.crash(node, this.#draw(1, 20), 500),
     );
-    const forMs = this.#draw(500, 6000);
-    this.#injectFor({ kind: 'freeze', node }, { kind: 'thaw', node }, forMs);
-    this.#cut(routes, forMs);
   }
 
   /** Damages a node that the atlas allows. */
   #harm(draw: (node: number, random: SimRandom) => FaultAction): void {
     const node = pickDamageable(this.#world.atlas, this.#nodes, this.#random);
     if (node !== null) this.#inject(draw(node, this.#random));
-  }
-
-  #cut(routes: readonly Route[], forMs: number): void {
-    if (routes.length > 0) this.#injectFor({ kind: 'cut', routes }, { kind: 'join', routes }, forMs);
   }
 
   #bootAll(): void {
@@ -471,13 +249,12 @@ export class Nemesis {
     if (!this.#stopped) this.#world.inject(fault);
   }
 
-  #injectFor(fault: FaultAction, undo: FaultAction, forMs: number): void {
-    this.#inject(fault);
-    this.#after(this.#outageMs(forMs), () => this.#inject(undo));
-  }
-
-  #outageMs(usualMs: number): number {
-    return Math.ceil((usualMs * (this.#faults.outagePermille ?? 1000)) / 1000);
+  #strike(fault: Fault, forMs: number | null): void {
+    const isEnding = fault.kind === 'crash' || fault.kind === 'kill';
+    if (fault.kind === 'boot') this.#boot(fault.node);
+    else if (!isEnding || this.#isUp(fault.node)) this.#inject(fault);
+    const end = endOf(fault, this.#world.options.surroundings.longTailPermille);
+    if (end !== null && forMs !== null) this.#after(forMs, () => this.#strike(end, null));
   }
 
   /** The leader of the first group, or of any shard. */
@@ -488,20 +265,8 @@ export class Nemesis {
     return shards.length === 0 ? this.#world.leader() : this.#random.pick([this.#world.leader(), ...shards]);
   }
 
-  #pick(): number {
-    return this.#random.pick(this.#nodes);
-  }
-
-  #pickPair(): [number, number] {
-    return [this.#pick(), this.#pick()];
-  }
-
   #draw(low: number, high: number): number {
     return this.#random.between(low, high);
-  }
-
-  #drawDowntimeMs(): number {
-    return this.#random.chance(500) ? this.#draw(1, 100) : this.#draw(100, 3000);
   }
 
   #after(ms: number, task: () => void): void {

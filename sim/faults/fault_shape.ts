@@ -1,7 +1,24 @@
 /** Validates the faults of a saved scenario, because the world trusts their fields. */
-import type { FaultAction } from './faults.ts';
+import type { Fault } from './fault.ts';
 
-type Field = 'node' | 'count' | 'positive' | 'integer' | 'drift' | 'routes' | 'command' | readonly string[];
+type Field =
+  | 'node'
+  | 'count'
+  | 'positive'
+  | 'integer'
+  | 'drift'
+  | 'routes'
+  | readonly string[]
+  | { readonly what: string; readonly fits: (value: unknown) => boolean };
+
+export type Fields = Readonly<Record<string, Field>>;
+
+/** The hosts that a fault may name, and what a message calls them. */
+export interface KnownHosts {
+  readonly one: string;
+  readonly several: string;
+  readonly has: (value: unknown) => boolean;
+}
 
 const FILES = ['log', 'spare', 'table', 'manifest', 'current', 'vote', 'temporary', 'other'] as const;
 const SEEN = ['at-crash', 'at-once'] as const;
@@ -9,7 +26,7 @@ const OF_A_NODE = { node: 'node' } as const;
 const SYNCS = [...FILES, 'directory', 'any'] as const;
 const AIM = { node: 'node', file: [...FILES, 'any'], after: 'positive', seen: SEEN } as const;
 
-const FIELDS: Readonly<Record<FaultAction['kind'], Readonly<Record<string, Field>>>> = {
+export const FAULT_FIELDS: Readonly<Record<Fault['kind'], Fields>> = {
   crash: OF_A_NODE,
   kill: OF_A_NODE,
   'crash-inside': { node: 'node', operation: 'positive' },
@@ -23,7 +40,6 @@ const FIELDS: Readonly<Record<FaultAction['kind'], Readonly<Record<string, Field
   reset: { node: 'node', peer: 'node' },
   'slow-network': { longTailPermille: 'count' },
   'slow-link': { routes: 'routes', ms: 'positive' },
-  'slow-group': { group: 'positive', ms: 'positive' },
   drift: { node: 'node', ppm: 'drift' },
   'wall-jump': { node: 'node', ms: 'integer' },
   freeze: OF_A_NODE,
@@ -32,8 +48,6 @@ const FIELDS: Readonly<Record<FaultAction['kind'], Readonly<Record<string, Field
   'disk-hangs': { node: 'node', of: SYNCS },
   'disk-crawls': { node: 'node', of: SYNCS, syncMs: 'positive' },
   'disk-recovers': OF_A_NODE,
-  command: { node: 'node', text: 'command' },
-  member: { node: 'node', change: ['add', 'remove'], subject: 'node' },
   'disk-error': { ...AIM, operation: ['read', 'write', 'sync'] },
   'stray-write': { ...AIM, goes: ['nowhere', 'same-file', 'other-file'] },
   'disk-full': { node: 'node', leftBytes: 'count' },
@@ -42,7 +56,7 @@ const FIELDS: Readonly<Record<FaultAction['kind'], Readonly<Record<string, Field
   damage: {
     node: 'node',
     how: ['rot', 'spreading-rot', 'lost-write', 'overwritten', 'bad-sector', 'lost-name'],
-    file: FILES,
+    file: [...FILES, 'any'],
     which: 'count',
     where: 'count',
   },
@@ -52,23 +66,36 @@ const FIELDS: Readonly<Record<FaultAction['kind'], Readonly<Record<string, Field
 /** The exclusive lower bound on clock drift: half speed. */
 const DRIFT_PPM_MIN = -500_000;
 
-/** Describes the first invalid field, or returns null. Nodes are numbered from 1 to `machines`. */
-export function faultProblem(fault: Readonly<Record<string, unknown>>, machines: number): string | null {
+/** Describes the first invalid field, or returns null. @param kinds The fields of each known kind. */
+export function problemOfFault(
+  fault: Readonly<Record<string, unknown>>,
+  kinds: Readonly<Record<string, Fields>>,
+  hosts: KnownHosts,
+): string | null {
   const { kind } = fault;
-  if (typeof kind !== 'string' || !Object.hasOwn(FIELDS, kind)) return 'kind is not one that is known';
-  for (const [name, field] of Object.entries(FIELDS[kind as FaultAction['kind']])) {
-    const problem = fieldProblem(fault[name], field, machines);
+  if (typeof kind !== 'string' || !Object.hasOwn(kinds, kind)) return 'kind is not one that is known';
+  return problemOfFields(fault, kinds[kind], hosts);
+}
+
+export function problemOfFields(
+  given: Readonly<Record<string, unknown>>,
+  fields: Fields,
+  hosts: KnownHosts,
+): string | null {
+  for (const [name, field] of Object.entries(fields)) {
+    const problem = fieldProblem(given[name], field, hosts);
     if (problem !== null) return `${name} is not ${problem}`;
   }
   return null;
 }
 
-function fieldProblem(value: unknown, field: Field, machines: number): string | null {
+function fieldProblem(value: unknown, field: Field, hosts: KnownHosts): string | null {
+  if (typeof field !== 'string' && 'fits' in field) return field.fits(value) ? null : field.what;
   if (typeof field !== 'string')
     return field.includes(String(value)) && typeof value === 'string' ? null : `one of ${field.join(', ')}`;
   switch (field) {
     case 'node':
-      return isNode(value, machines) ? null : `a node from 1 to ${machines}`;
+      return hosts.has(value) ? null : hosts.one;
     case 'count':
       return isIntegerAtLeast(value, 0) ? null : 'a whole number';
     case 'positive':
@@ -77,25 +104,12 @@ function fieldProblem(value: unknown, field: Field, machines: number): string | 
       return Number.isSafeInteger(value) ? null : 'a whole number, or one below 0';
     case 'drift':
       return isIntegerAtLeast(value, DRIFT_PPM_MIN + 1) ? null : `a whole number above ${DRIFT_PPM_MIN}`;
-    case 'command':
-      return /^(MERGE|FLUSH|MEMBER LIST|MEMBER (TRANSFER|PROMOTE) \d+|(SHARD|MEMBER DRAIN) [A-Z0-9 -]+)$/.test(
-        String(value),
-      )
-        ? null
-        : "an operator's command";
-    case 'routes':
-      return Array.isArray(value) && value.every((route) => isRoute(route, machines))
-        ? null
-        : `a list of pairs of nodes from 1 to ${machines}`;
+    case 'routes': {
+      const isRoute = (route: unknown): boolean =>
+        Array.isArray(route) && route.length === 2 && route.every(hosts.has);
+      return Array.isArray(value) && value.every(isRoute) ? null : `a list of pairs of ${hosts.several}`;
+    }
   }
-}
-
-function isRoute(value: unknown, machines: number): boolean {
-  return Array.isArray(value) && value.length === 2 && value.every((node) => isNode(node, machines));
-}
-
-function isNode(value: unknown, machines: number): boolean {
-  return isIntegerAtLeast(value, 1) && (value as number) <= machines;
 }
 
 function isIntegerAtLeast(value: unknown, low: number): boolean {

@@ -1,15 +1,14 @@
 /**
- * Disk faults as plain data. An operation's fault is armed and fires later, or never; damage happens at once. A fault that
- * the atlas forbids does nothing.
+ * Disk faults as plain data. An operation's fault is armed and fires later, or never; damage happens at once.
  */
-import type { Seen } from '../../../env/disk/armed.ts';
-import type { FileKind } from '../../../env/disk/file_kind.ts';
+import type { Seen } from '../env/disk/armed.ts';
+import type { FileKind } from '../env/disk/file_kind.ts';
 
-export type DiskFaultAction =
+export type DiskFault<Host = number> =
   /** An upcoming `operation` on a file of this kind fails with EIO. `after` says which: 1 is the next one. */
   | {
       readonly kind: 'disk-error';
-      readonly node: number;
+      readonly node: Host;
       readonly operation: 'read' | 'write' | 'sync';
       readonly file: FileKind | 'any';
       readonly after: number;
@@ -19,33 +18,35 @@ export type DiskFaultAction =
   /** An upcoming append to a file of this kind succeeds, but is misdirected or lost. `after` 1 is the next one. */
   | {
       readonly kind: 'stray-write';
-      readonly node: number;
+      readonly node: Host;
       readonly file: FileKind | 'any';
       readonly after: number;
       readonly goes: 'nowhere' | 'same-file' | 'other-file';
       readonly seen: Seen;
     }
   /** The disk has only `leftBytes` of free space. */
-  | { readonly kind: 'disk-full'; readonly node: number; readonly leftBytes: number }
+  | { readonly kind: 'disk-full'; readonly node: Host; readonly leftBytes: number }
   /** The machine runs out of this resource. */
-  | { readonly kind: 'disk-short'; readonly node: number; readonly of: 'space-at-sync' | 'descriptors' }
-  | { readonly kind: 'disk-free'; readonly node: number }
+  | { readonly kind: 'disk-short'; readonly node: Host; readonly of: 'space-at-sync' | 'descriptors' }
+  | { readonly kind: 'disk-free'; readonly node: Host }
   /**
    * Damages a file of this kind. `which` picks the file and `where` the offset, both in thousandths. `spreading-rot` is for
    * tables: it hits all records from that offset on, in that table, in all newer ones, and in the next one that is written.
    */
   | {
       readonly kind: 'damage';
-      readonly node: number;
+      readonly node: Host;
       readonly how: 'rot' | 'spreading-rot' | 'lost-write' | 'overwritten' | 'bad-sector' | 'lost-name';
-      readonly file: FileKind;
+      readonly file: FileKind | 'any';
       readonly which: number;
       readonly where: number;
     }
   /** The disk loses all its contents. */
-  | { readonly kind: 'disk-lost'; readonly node: number };
+  | { readonly kind: 'disk-lost'; readonly node: Host };
 
-export function isDiskFault(fault: { readonly kind: string }): fault is DiskFaultAction {
+export function isDiskFault<Fault extends { readonly kind: string }>(
+  fault: Fault,
+): fault is Extract<Fault, Pick<DiskFault, 'kind'>> {
   return (DISK_FAULTS as readonly string[]).includes(fault.kind);
 }
 
@@ -57,10 +58,10 @@ const DISK_FAULTS = [
   'disk-free',
   'damage',
   'disk-lost',
-] as const satisfies readonly DiskFaultAction['kind'][];
+] as const satisfies readonly DiskFault['kind'][];
 
-export function describeDiskFault(fault: DiskFaultAction): string {
-  const node = `node ${fault.node}`;
+/** @param node What the text calls its host. */
+export function describeDiskFault(fault: DiskFault<unknown>, node: string): string {
   switch (fault.kind) {
     case 'disk-error':
       return `on ${node} the ${nth(fault.after)} ${fault.operation} of ${fileOf(fault.file)} from now fails`;

@@ -1,0 +1,4 @@
+/** `src/marks.ts` */
+import { built } from './built.js';
+
+export const { maybe, sometimes } = await built('src/marks.js');
