@@ -46,6 +46,10 @@ export interface AuditOptions {
   readonly isSplit: boolean;
   /** A client sends at most one request in this time, on average. Default: 4. */
   readonly requestMs?: number;
+  /** The storm ends early once it has had so many events. Many short runs find more than one that is very busy. */
+  readonly eventsMax?: number;
+  /** The chance that tellers (`shards/tellers.ts`) follow a storm with shards. Default: 500. */
+  readonly tellersPermille?: number;
   /** The share of clients that are users with limited rights. */
   readonly userPermille?: number;
   /** Some clients and subscribers connect to a proxy. */
@@ -61,8 +65,8 @@ export interface AuditOptions {
   readonly hasFollowers?: boolean;
   /** Their standby is in a second region, has a user of its own, and meets this event. */
   readonly secondRegion?: 'planned-switch' | 'disaster' | 'lockout';
-  /** A change stream writes to a target of this sort. Worlds with a second region ignore it. */
-  readonly streamTarget?: 'redis' | 'kafka' | 'file';
+  /** A change stream writes to a target of each of these sorts. Worlds with a second region ignore them. */
+  readonly streamTargets?: readonly TargetSort[];
   /** An operator exports the databases again and again. */
   readonly hasExports?: boolean;
   readonly hasRepairs?: boolean;
@@ -70,6 +74,8 @@ export interface AuditOptions {
   readonly subjects?: readonly string[];
   readonly upgrade?: UpgradeOptions;
 }
+
+export type TargetSort = 'redis' | 'kafka' | 'file';
 
 /** Whether the standby takes the cluster's place, beginning in the storm. */
 export function hasSwitch(audit: AuditOptions | undefined): boolean {

@@ -12,6 +12,7 @@ import type { Scenario } from './scenario.ts';
 import { World } from './world.ts';
 
 const US_PER_MS = 1000;
+const STORM_STEP_MS = 20;
 
 /** @param seed One that names no profile runs the general storm. */
 export function runSeed(seed: string, options: RunOptions): RunResult {
@@ -73,9 +74,12 @@ function storm(world: World, stormMs: number): void {
   nemesis?.start();
   for (const { atUs, ...action } of world.script?.strokes ?? []) {
     // Shrinking may have shortened the run, so skip faults that are scheduled after its end.
-    if (atUs < stormMs * US_PER_MS) world.scheduler.at(atUs, () => world.inject(action as FaultAction));
+    if (atUs >= stormMs * US_PER_MS) continue;
+    world.scheduler.at(atUs, () => world.isStorm && world.inject(action as FaultAction));
   }
-  world.advance(stormMs);
+  const { eventsMax = Number.POSITIVE_INFINITY } = world.options.audit ?? {};
+  for (let leftMs = stormMs; leftMs > 0 && world.trace.count < eventsMax; leftMs -= STORM_STEP_MS)
+    world.advance(Math.min(leftMs, STORM_STEP_MS));
   nemesis?.stop();
   // Heal every disk, even on machines that the calm skips. A node cannot stop while its disk hangs.
   for (const { disk } of world.machines) disk.setSickness(null);

@@ -62,6 +62,7 @@ export class World implements WorldState {
   readonly history = new History();
   readonly historyWatch: HistoryWatch;
   #raftGroups: RaftGroups;
+  #entriesBeforeRestore = 0;
   readonly atlas: Atlas;
   onElection: (node: number) => void = () => {};
   onMark: (node: number, name: string) => void = () => {};
@@ -197,6 +198,7 @@ export class World implements WorldState {
 
   onRestored(machines: readonly Machine[]): void {
     const { areValuesUnique } = this.invariants;
+    this.#entriesBeforeRestore += this.#raftGroups.entries;
     this.#raftGroups = this.#followGroups(machines);
     this.invariants.areValuesUnique = areValuesUnique;
   }
@@ -274,7 +276,7 @@ export class World implements WorldState {
       faults: this.#faults.filter(isFault).length,
       crashes: this.crashes,
       elections: this.invariants.elections,
-      entries: this.invariants.commitIndex,
+      entries: this.#entriesBeforeRestore + this.#raftGroups.entries,
       marks: [...this.marks].sort(),
       injuries: this.machines.reduce((sum, { id }) => sum + this.atlas.injuries(id).length, 0),
       machinesLost: this.machines.filter(({ id }) => this.atlas.isDownForGood(id)).length,

@@ -1,4 +1,3 @@
-import { DEFAULT_FLOW } from '../../../../src/raft/flow.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import { DOCUMENTS } from '../../model/commands/documents.ts';
 import { SEARCH } from '../../model/commands/search.ts';
@@ -6,7 +5,7 @@ import { VECTORS } from '../../model/commands/vectors.ts';
 import { Drivers } from '../drivers/drivers.ts';
 import { OnceWriters } from '../drivers/once_writers.ts';
 import { type AuditOptions, followersPermille, NO_FAULTS, type WorldOptions } from '../options.ts';
-import { type Actor, allOf, type Profile, quietWorld, thinned } from '../profiles/profile.ts';
+import { type Actor, allOf, leanTuning, type Profile, quietWorld, thinned } from '../profiles/profile.ts';
 import { ShardedCluster } from '../shards/sharded_cluster.ts';
 import type { WorldState } from '../state.ts';
 import { Backups } from './backups.ts';
@@ -27,6 +26,9 @@ import { AuditedWorkload } from './workload.ts';
 interface Weights extends Pick<Profile, 'name' | 'stormMs'> {
   readonly nodes: readonly number[];
   readonly clients: number;
+  /** See `AuditOptions`. */
+  readonly eventsMax: number;
+  readonly tellersPermille: number;
   readonly splitPermille: number;
   readonly driversPermille: number;
   /** The share of runs in which the drivers use collections and subscribe. */
@@ -45,16 +47,22 @@ interface Weights extends Pick<Profile, 'name' | 'stormMs'> {
 /** A world that is aimed at one feature draws each other so many times less often. */
 const AIMED_RARITY = 3;
 const FAULTLESS_PERMILLE = 100;
+/** Slow clients leave more of the events to faults and recoveries. */
+const REQUESTS_MS = [4, 4, 10];
+/** Outages are five times shorter than the general world's, so faults can come more often. */
+const FAULT_RARITIES = [0.25, 0.5, 1];
 
 const USUAL = {
   nodes: [3, 3, 3, 4],
   clients: 5,
+  eventsMax: 7000,
+  tellersPermille: 0,
   splitPermille: 1000,
   driversPermille: 250,
   driverCollectionsPermille: 0,
   proxyPermille: 250,
   harshPermille: 0,
-  leanPermille: 750,
+  leanPermille: 850,
 };
 const DRIVEN = { stormMs: 4000, clients: 2, driversPermille: 1000, driverCollectionsPermille: 600 };
 /** The cluster is small and lean, which leaves the time to those who follow it. */
@@ -67,14 +75,14 @@ const FOLLOWED = {
   proxyPermille: 0,
   leanPermille: 900,
 };
-const TARGETS = ['redis', 'redis', 'kafka', 'file'] as const;
+const TARGETS = ['redis', 'kafka', 'file'] as const;
 const WEIGHTS: readonly Weights[] = [
-  { ...USUAL, name: 'one-node', stormMs: 3000, nodes: [1], splitPermille: 600 },
+  { ...USUAL, name: 'one-node', stormMs: 3000, nodes: [1], splitPermille: 600, eventsMax: 4000 },
   { ...USUAL, name: 'collections', stormMs: 4000, splitPermille: 0 },
-  { ...USUAL, name: 'collection-shards', stormMs: 4000 },
+  { ...USUAL, name: 'collection-shards', stormMs: 4000, tellersPermille: 300 },
   { ...USUAL, ...DRIVEN, name: 'driver-shards' },
   { ...USUAL, name: 'proxy', stormMs: 4000, splitPermille: 500, proxyPermille: 1000 },
-  { ...USUAL, name: 'shards', stormMs: 8000, nodes: [3, 4, 4, 5, 7], harshPermille: 300 },
+  { ...USUAL, name: 'shards', stormMs: 8000, nodes: [3, 4, 4, 5, 7], harshPermille: 300, eventsMax: 15_000, tellersPermille: 300 },
   { ...USUAL, ...DRIVEN, name: 'drivers', splitPermille: 0, harshPermille: 200 },
   {
     ...USUAL,
@@ -109,7 +117,7 @@ const WEIGHTS: readonly Weights[] = [
     splitPermille: 600,
     subjects: ['series', 'keys', 'scans'],
   },
-  { ...FOLLOWED, name: 'targets', own: (random) => ({ streamTarget: random.pick(TARGETS) }) },
+  { ...FOLLOWED, name: 'targets', own: () => ({ streamTargets: TARGETS }) },
   { ...FOLLOWED, name: 'exports', own: () => ({ hasExports: true }) },
   { ...FOLLOWED, name: 'history', own: () => ({ hasHistory: true, hasFollowers: false }) },
   {
@@ -121,7 +129,7 @@ const WEIGHTS: readonly Weights[] = [
     ...USUAL,
     name: 'two-regions',
     stormMs: 7000,
-    nodes: [1, 3, 3],
+    nodes: [1, 1, 3],
     clients: 3,
     splitPermille: 400,
     leanPermille: 900,
@@ -166,12 +174,13 @@ export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
 }));
 
 /** Drivers and the proxy would go on with the successor, and the oracle follows each call in one cluster. */
-function regionsOf({ clients, splitPermille }: Weights, random: SimRandom): AuditOptions {
+function regionsOf({ clients, splitPermille, tellersPermille }: Weights, random: SimRandom): AuditOptions {
   return {
     clients,
     drivers: 0,
     isSplit: random.chance(splitPermille),
     requestMs: REGIONS_REQUEST_MS,
+    tellersPermille,
     userPermille: random.pick([0, 600]),
     hasFollowers: true,
     secondRegion: random.pick([
@@ -189,10 +198,13 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
   const rarity = weights.own || weights.subjects ? AIMED_RARITY : 1;
   const has = (name: string, permille: number): boolean =>
     random.fork(name).chance(Math.ceil(permille / rarity));
-  const atMs = random.between(1, weights.stormMs / 2);
+  const atMs = random.between(1, weights.stormMs / 4);
   const upgrade = { atMs, isHeld: atMs % 2 === 0 };
   const audit: AuditOptions = {
     clients: weights.clients,
+    requestMs: random.fork('pace').pick(REQUESTS_MS),
+    eventsMax: weights.eventsMax,
+    tellersPermille: weights.tellersPermille,
     isSplit: random.chance(weights.splitPermille),
     drivers: has('drivers', weights.driversPermille) ? DRIVER_COUNT : 0,
     userPermille: random.pick([0, 0, 300, 600]),
@@ -202,7 +214,7 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
     hasRepairs: has('repairs', REPAIRS_PERMILLE),
     hasExports: has('exports', EXPORTS_PERMILLE),
     ...(has('target', TARGET_PERMILLE) && {
-      streamTarget: random.fork('sort of target').pick(TARGETS),
+      streamTargets: [random.fork('sort of target').pick(TARGETS)],
     }),
     ...(weights.subjects ? { subjects: weights.subjects } : random.chance(UPGRADE_PERMILLE) && { upgrade }),
   };
@@ -228,7 +240,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
   const { timing, tuning, surroundings } = isHarsh ? general : quietWorld(general);
   const faults = isHarsh
     ? general.faults
-    : { ...thinned(general.faults, random, 1), sickDiskEveryMs: 0, crashAtMarkPermille: 0 };
+    : { ...thinned(general.faults, random, random.pick(FAULT_RARITIES)), sickDiskEveryMs: 0, crashAtMarkPermille: 0 };
   const maybes = isHarsh
     ? general.maybes
     : {
@@ -244,15 +256,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
     clients: 0,
     timing: isHarsh ? timing : TIMING,
     tuning: {
-      ...tuning,
-      ...(isLean && {
-        memtableBytes: 1 << 16,
-        segmentBytes: 1 << 18,
-        blockBytes: 1 << 10,
-        stepBytes: 1 << 14,
-        flow: DEFAULT_FLOW,
-      }),
-      ...(isLean && { snapshots: { ...tuning.snapshots, chunkBytes: 1 << 14 } }),
+      ...(isLean ? leanTuning(tuning, random) : tuning),
       // A write that is given up early is still on its way when its connection goes on.
       ...(isHasty && { answerMs: HASTY_ANSWER_MS }),
       clockDriftPpmMax: general.tuning.clockDriftPpmMax,
@@ -265,7 +269,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
     },
     faults: {
       ...(random.chance(FAULTLESS_PERMILLE) ? NO_FAULTS : faults),
-      aimEveryMs: random.pick([0, 400, 800, 800, 1500]),
+      aimEveryMs: random.pick([0, 200, 400, 400, 800]),
       outagePermille: isHarsh ? 1000 : 200,
       memberChangeEveryMs: 0,
       ...(isHasty && { slowDiskEveryMs: Math.ceil(1500 / nodes) }),
@@ -312,7 +316,7 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
     startCollectionCallers(driver, audit);
     workload.messages.subscribeThrough(driver);
   });
-  const cluster = options.isSplit ? [new ShardedCluster(world, audit.generator.keys)] : [];
+  const cluster = options.isSplit ? [new ShardedCluster(world, audit.generator.keys, options.tellersPermille)] : [];
   const upgrade = options.upgrade ? [startUpgrade(world, audit.oracle, options.upgrade)] : [];
   const backups = options.hasBackups ? [new Backups(audit)] : [];
   // The searched clients scan and drop the bucket that these use.
@@ -322,6 +326,7 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
   const history = options.hasHistory ? new ContinuousBackup(audit) : null;
   const copies = options.hasFollowers && !options.secondRegion ? [new PlainCopy(audit, history)] : [];
   const changes = options.hasFollowers ? new ChangeReader(audit, history) : null;
+  const targets = options.secondRegion ? [] : (options.streamTargets ?? []);
   return allOf(world, [
     ...upgrade,
     drivers,
@@ -331,9 +336,7 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
     ...(history ? [history] : []),
     ...copies,
     ...(changes ? [changes] : []),
-    ...(options.streamTarget && !options.secondRegion
-      ? [new TargetStream(audit, history, options.streamTarget)]
-      : []),
+    ...targets.map((sort) => new TargetStream(audit, history, sort)),
     ...(options.hasExports && !options.secondRegion ? [new Exporter(audit)] : []),
     ...(options.hasRepairs ? [startRepairs(audit)] : []),
     ...indexes,

@@ -27,8 +27,9 @@ const FOLLOWER_REQUESTS = 10;
 const FOLLOWER_MS_MIN = 100;
 const IDLE_SPELL_PERMILLE = 300;
 const RACE_PERMILLE = 600;
-const BUSY_EVENTS_MAX = 25_000;
 const PATIENCE_MS = 20_000;
+/** A switch takes seconds, so its clients are slow. */
+export const SWITCH_STEP_MS = 40;
 
 export class AuditedWorkload implements Actor {
   readonly audit: Audit;
@@ -83,7 +84,7 @@ export class AuditedWorkload implements Actor {
     this.messages = new Messages(this.audit);
     this.#followers = [new FeedReader(this.audit), new CursorReader(this.audit)];
     this.#stopStorm = [
-      this.#runClients(isQuiet),
+      this.#runClients(Math.max(1, requestMs / 2), isQuiet),
       repeat(world, Math.max(FOLLOWER_MS_MIN, FOLLOWER_REQUESTS * requestMs), () => {
         if (isQuiet()) return;
         for (const follower of this.#followers) follower.step();
@@ -121,16 +122,16 @@ export class AuditedWorkload implements Actor {
 
   /** Lets the clients send requests again, until the returned function is called. */
   resume(): () => void {
-    const stop = this.#runClients(() => false);
+    const stop = this.#runClients(SWITCH_STEP_MS, () => false);
     return () => {
       stop();
       for (const client of this.#clients) client.leave();
     };
   }
 
-  #runClients(isQuiet: () => boolean): () => void {
-    const { world, options, unknownOutcomes } = this.audit;
-    return repeat(world, Math.max(1, options.requestMs / 2), (nowMs) => {
+  #runClients(everyMs: number, isQuiet: () => boolean): () => void {
+    const { world, unknownOutcomes } = this.audit;
+    return repeat(world, everyMs, (nowMs) => {
       unknownOutcomes.look();
       if (!isQuiet()) for (const client of this.#clients) client.step(nowMs);
     });
@@ -159,15 +160,12 @@ export class AuditedWorkload implements Actor {
   }
 }
 
-/** Idle shards fall asleep, and faults must meet them then too. Many short runs find more than one that is very busy. */
-function quietTimes({ random, scheduler, trace, options }: WorldState): () => boolean {
+/** Idle shards fall asleep, and faults must meet them then too. */
+function quietTimes({ random, scheduler }: WorldState): () => boolean {
   const spells = random.fork('idle spell');
   const fromMs = spells.chance(IDLE_SPELL_PERMILLE) ? spells.between(1500, 3000) : Number.POSITIVE_INFINITY;
   const untilMs = fromMs + spells.pick([1200, 5000]);
-  const eventsMax =
-    options.profile === undefined || options.audit?.secondRegion ? Number.POSITIVE_INFINITY : BUSY_EVENTS_MAX;
-  return () =>
-    (scheduler.nowUs >= 1000 * fromMs && scheduler.nowUs < 1000 * untilMs) || trace.count > eventsMax;
+  return () => scheduler.nowUs >= 1000 * fromMs && scheduler.nowUs < 1000 * untilMs;
 }
 
 function ageFactorOf({ faults, surroundings }: WorldOptions): number {

@@ -145,6 +145,11 @@ export class Invariants {
     return this.#commitIndex;
   }
 
+  /** How many entries have been committed since the history's beginning. */
+  get entries(): number {
+    return this.#commitIndex - this.#origin;
+  }
+
   /** The index of the first committed entry that writes this value, or null. */
   committedIndexOf(bucket: string, key: string, value: string): number | null {
     let first: number | null = null;

@@ -19,6 +19,11 @@ export class RaftGroups {
     this.first = this.#follow(FIRST_GROUP);
   }
 
+  /** Those that all groups have committed. */
+  get entries(): number {
+    return this.#groups.values().reduce((sum, { entries }) => sum + entries, 0);
+  }
+
   /** Call it after each event in which the machine's process has run. */
   check(machine: Machine): void {
     const { node, disk } = machine;

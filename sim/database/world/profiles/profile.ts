@@ -1,5 +1,6 @@
 /** A profile is a named set of drawn options, which aims the world at one subject. Some add a client of their own. */
 
+import { DEFAULT_FLOW } from '../../../../src/raft/flow.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import {
   type FaultMix,
@@ -7,6 +8,7 @@ import {
   PLAIN_SURROUNDINGS,
   PLAIN_TUNING,
   PLAIN_WORKLOAD,
+  type Tuning,
   type WorldOptions,
 } from '../options.ts';
 import type { WorldState } from '../state.ts';
@@ -57,9 +59,24 @@ export function allOf(world: WorldState, actors: readonly Actor[]): Actor {
 export function thinned(faults: FaultMix, random: SimRandom, rarity = 3): FaultMix {
   const thin = ([name, value]: [string, number]): [string, number] => {
     if (random.chance(500)) return [name, 0];
-    return [name, name.endsWith('EveryMs') ? rarity * value : Math.floor(value / 3)];
+    return [name, name.endsWith('EveryMs') ? Math.ceil(rarity * value) : Math.floor(value / 3)];
   };
   return { ...faults, ...Object.fromEntries(Object.entries(faults).map(thin)) };
+}
+
+/** For a world whose subject is not the store or Raft. Tiny files, chunks and windows would take most of its time. */
+export function leanTuning(tuning: Tuning, random: SimRandom): Tuning {
+  // A bound below the size of a segment flushes a table for nearly each entry.
+  const { logBytesMax: _bound, ...snapshots } = tuning.snapshots;
+  return {
+    ...tuning,
+    memtableBytes: 1 << random.pick([13, 14, 16]),
+    segmentBytes: 1 << 16,
+    blockBytes: 1 << 10,
+    stepBytes: 1 << 14,
+    flow: DEFAULT_FLOW,
+    snapshots: { ...snapshots, chunkBytes: 1 << 14 },
+  };
 }
 
 /** Calls `step` at an interval, until the returned function is called. */

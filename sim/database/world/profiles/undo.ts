@@ -1,8 +1,7 @@
 /** An accident is undone amid writers, splits and faults (`../undo/accident.ts`). */
-import { DEFAULT_FLOW } from '../../../../src/raft/flow.ts';
 import { ShardedCluster } from '../shards/sharded_cluster.ts';
 import { ACCIDENT_KEYS, Accident } from '../undo/accident.ts';
-import { allOf, type Profile, quietWorld } from './profile.ts';
+import { allOf, leanTuning, type Profile, quietWorld } from './profile.ts';
 
 const IN_PARTS = ['whole-key-commands', 'lost-page-keys'];
 
@@ -14,15 +13,9 @@ export const UNDO: Profile = {
     const everyMs = (): number => random.pick([0, 0, 1500, 4000]);
     return {
       ...quiet,
-      nodes: random.pick([1, 3]),
+      nodes: random.pick([1, 1, 3]),
       clients: 0,
-      tuning: {
-        ...quiet.tuning,
-        flow: DEFAULT_FLOW,
-        memtableBytes: 1 << 14,
-        segmentBytes: 1 << 16,
-        stepBytes: 1 << 14,
-      },
+      tuning: leanTuning(quiet.tuning, random),
       // The user takes the times of the window from the backup's moments.
       surroundings: { ...quiet.surroundings, wallClocks: 'together' },
       faults: {
@@ -41,7 +34,7 @@ export const UNDO: Profile = {
     };
   },
   start(world) {
-    const cluster = world.random.fork('undo').chance(500) ? [new ShardedCluster(world, ACCIDENT_KEYS)] : [];
+    const cluster = world.random.fork('undo').chance(500) ? [new ShardedCluster(world, ACCIDENT_KEYS, 0)] : [];
     return allOf(world, [new Accident(world), ...cluster]);
   },
 };

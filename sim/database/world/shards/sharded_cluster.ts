@@ -18,7 +18,8 @@ import { Tellers } from './tellers.ts';
 const MISSED_SPLIT_PERMILLE = 400;
 const TELLERS_PERMILLE = 500;
 const REPLICAS = 3;
-const SHARDS_MAX = 7;
+/** Each shard costs heartbeats and ticks, and few bugs need many. */
+const SHARDS_MAX = [2, 3, 3, 4, 4, 7];
 /** The operator splits quickly until it has this many shards, so that most of a storm has them. */
 const FIRST_SHARDS = [2, 2, 3, 5];
 const SPLIT_MS = 40;
@@ -31,21 +32,27 @@ export class ShardedCluster implements Actor {
   readonly #random: SimRandom;
   readonly #keys: readonly string[];
   readonly #stopOperator: () => void;
+  readonly #shardsMax: number;
   readonly #firstShards: number;
   readonly #slowGroupPermille: number;
+  readonly #tellersPermille: number;
+  /** The slots at which it has asked for a split. */
+  readonly #slots: number[] = [];
   #isStarting = true;
   #isCalm = false;
 
   /** @param keys Those that the clients use. */
-  constructor(world: WorldState, keys: readonly string[]) {
+  constructor(world: WorldState, keys: readonly string[], tellersPermille = TELLERS_PERMILLE) {
     this.#world = world;
     this.#random = world.random.fork('shards');
     this.#keys = keys;
+    this.#tellersPermille = tellersPermille;
     // A scenario lists the operator's commands among its faults.
     const everyMs = this.#random.pick([100, 300]);
     // The first splits meet an empty store, or one with data.
     let dueAtMs = this.#random.pick([0, 0, 400]);
-    this.#firstShards = this.#random.pick(FIRST_SHARDS);
+    this.#shardsMax = this.#random.fork('most shards').pick(SHARDS_MAX);
+    this.#firstShards = Math.min(this.#shardsMax, this.#random.pick(FIRST_SHARDS));
     this.#slowGroupPermille = this.#random.pick([0, 0, 300]);
     this.#stopOperator = repeat(world, SPLIT_MS, (nowMs) => {
       if (world.isScripted || nowMs < dueAtMs) return;
@@ -68,7 +75,7 @@ export class ShardedCluster implements Actor {
     for (let left = this.#random.pick(RESTARTS_IN_SLEEP); left > 0 && !this.#world.failed; left--)
       this.#restartInSleep();
     const tellers = new Tellers(this.#world);
-    if (!this.#world.failed && tellers.canRun && this.#random.chance(TELLERS_PERMILLE)) {
+    if (!this.#world.failed && tellers.canRun && this.#random.chance(this.#tellersPermille)) {
       tellers.run();
       this.#settle('the tellers');
     }
@@ -89,12 +96,8 @@ export class ShardedCluster implements Actor {
     if (all.length > 0 && !this.#isStarting && random.chance(this.#slowGroupPermille))
       this.#slowDown(random.pick([FIRST_GROUP, ...all.map(({ first }) => groupOfShard(first))]));
     if (replicas === 0) send(`SHARD SET REPLICAS ${Math.min(REPLICAS, members.length)}`);
-    else if (this.#isStarting || (choice < 30 && all.length + splits.length < SHARDS_MAX)) {
-      // A split at a key's own slot tests the border.
-      const slot = random.chance(700)
-        ? slotOfKey(random.pick(this.#keys)) + random.below(2)
-        : random.between(1, SLOTS - 1);
-      send(`SHARD SPLIT AT ${slot}`);
+    else if (this.#isStarting || (choice < 30 && all.length + splits.length < this.#shardsMax)) {
+      send(`SHARD SPLIT AT ${this.#drawSlot()}`);
       if (other !== node && !this.#isStarting && random.chance(MISSED_SPLIT_PERMILLE)) this.#missSplit(other);
     } else if (all.length === 0) return;
     else if (choice < 65) {
@@ -113,6 +116,18 @@ export class ShardedCluster implements Actor {
       ];
       for (const action of actions) world.inject(action);
     } else send(random.pick([`SHARD SET DEAD-MS ${random.pick([0, 1000])}`, 'SHARD REBALANCE'] as const));
+  }
+
+  /** A node shows a split late, and a command may be lost. So once it has asked for enough, it repeats itself. */
+  #drawSlot(): number {
+    const [random, slots] = [this.#random, this.#slots];
+    if (slots.length + 1 >= this.#shardsMax) return random.pick(slots);
+    // A split at a key's own slot tests the border.
+    const slot = random.chance(700)
+      ? slotOfKey(random.pick(this.#keys)) + random.below(2)
+      : random.between(1, SLOTS - 1);
+    if (slot > 0 && slot < SLOTS && !slots.includes(slot)) slots.push(slot);
+    return slot;
   }
 
   #slowDown(group: number): void {

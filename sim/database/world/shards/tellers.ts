@@ -91,7 +91,7 @@ export class Tellers {
         waitedMs: 0,
       });
     }
-    this.#serve(this.#random.between(electionTimeoutMs, 2 * electionTimeoutMs));
+    this.#serve(this.#random.between(STEP_MS, electionTimeoutMs >> 1));
     const victim = this.#chooseVictim(machines);
     this.#victim = victim;
     if (this.#random.chance(700)) victim.process.pause();

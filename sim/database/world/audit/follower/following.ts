@@ -82,7 +82,7 @@ export class Following {
     const isEarly = world.options.audit?.secondRegion !== undefined;
     const faultPermille = random.pick(isEarly ? [0, 30, 100, 200] : [0, 100, 300, 600]);
     // A follower that starts late finds tables, and not only a log.
-    const fromMs = isEarly ? 0 : random.pick([0, random.below(world.stormMs / 2 + 1)]);
+    const fromMs = isEarly ? 0 : random.pick([0, random.below(world.stormMs / 4 + 1)]);
     this.#stopStorm = repeat(world, STEP_MS, (nowMs) => {
       if (this.order.size > ENTRIES_MAX) this.abandon();
       else if (nowMs >= fromMs && parts.mayStart?.() !== false) this.machine.step(faultPermille);

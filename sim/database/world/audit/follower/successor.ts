@@ -10,6 +10,7 @@ import { readsOfAll } from '../../oracle/reads_of_all.ts';
 import { repeat } from '../../profiles/profile.ts';
 import { type Audit, AuditedClient } from '../audited_client.ts';
 import { EntryOrder } from '../history/entry_order.ts';
+import { SWITCH_STEP_MS } from '../workload.ts';
 
 /** No client of the primary has such an id. */
 const FIRST_CLIENT = 100;
@@ -49,8 +50,7 @@ export class Successor {
 
   /** Lets the clients send requests, until the returned function is called. */
   load(): () => void {
-    const { world, options } = this.#audit;
-    const stop = repeat(world, Math.max(1, options.requestMs / 2), (nowMs) => {
+    const stop = repeat(this.#audit.world, SWITCH_STEP_MS, (nowMs) => {
       for (const client of this.#clients) client.step(nowMs);
     });
     return () => {

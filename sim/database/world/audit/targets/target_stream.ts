@@ -11,7 +11,7 @@ import { StreamRun } from '../../../../../src/changes/stream_run.ts';
 import type { Target } from '../../../../../src/changes/target.ts';
 import type { Timer } from '../../../../../src/io/clock.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
-import type { AuditOptions } from '../../options.ts';
+import type { TargetSort } from '../../options.ts';
 import type { Actor } from '../../profiles/profile.ts';
 import type { Audited } from '../audited.ts';
 import { DIRECTORY, drawTuning, Following } from '../follower/following.ts';
@@ -38,7 +38,7 @@ export class TargetStream implements Actor {
   constructor(
     audit: Audited,
     history: ContinuousBackup | null,
-    sort: NonNullable<AuditOptions['streamTarget']>,
+    sort: TargetSort,
   ) {
     const following = new Following(`stream-to-${sort}`, {
       audit,
