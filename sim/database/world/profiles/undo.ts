@@ -1,13 +1,14 @@
 /** An accident is undone amid writers, splits and faults (`../undo/accident.ts`). */
 import { ShardedCluster } from '../shards/sharded_cluster.ts';
-import { ACCIDENT_KEYS, Accident } from '../undo/accident.ts';
+import { Accident } from '../undo/accident.ts';
+import { ACCIDENT_KEYS } from '../undo/accident_keys.ts';
 import { allOf, leanTuning, type Profile, quietWorld } from './profile.ts';
 
 const IN_PARTS = ['whole-key-commands', 'lost-page-keys'];
 
 export const UNDO: Profile = {
   name: 'undo',
-  stormMs: 5000,
+  stormMs: 3000,
   options(general, random) {
     const quiet = quietWorld(general);
     const everyMs = (): number => random.pick([0, 0, 1500, 4000]);
