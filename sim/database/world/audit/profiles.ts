@@ -82,7 +82,15 @@ const WEIGHTS: readonly Weights[] = [
   { ...USUAL, name: 'collection-shards', stormMs: 4000, tellersPermille: 300 },
   { ...USUAL, ...DRIVEN, name: 'driver-shards' },
   { ...USUAL, name: 'proxy', stormMs: 4000, splitPermille: 500, proxyPermille: 1000 },
-  { ...USUAL, name: 'shards', stormMs: 8000, nodes: [3, 4, 4, 5, 7], harshPermille: 300, eventsMax: 15_000, tellersPermille: 300 },
+  {
+    ...USUAL,
+    name: 'shards',
+    stormMs: 8000,
+    nodes: [3, 4, 4, 5, 7],
+    harshPermille: 300,
+    eventsMax: 15_000,
+    tellersPermille: 300,
+  },
   { ...USUAL, ...DRIVEN, name: 'drivers', splitPermille: 0, harshPermille: 200 },
   {
     ...USUAL,
@@ -96,10 +104,12 @@ const WEIGHTS: readonly Weights[] = [
   {
     ...USUAL,
     name: 'search',
+    eventsMax: 5000,
     stormMs: 2000,
     nodes: [1, 3, 3],
     splitPermille: 500,
     subjects: ['search', 'suggestions', 'keys', 'scans'],
+    own: (random) => (random.chance(FOLLOWED_SEARCH_PERMILLE) ? { hasFollowers: true } : {}),
   },
   {
     ...USUAL,
@@ -157,6 +167,8 @@ const TINY_COLLECTIONS = [
 const WITH_VECTORS = [VECTORS.name, DOCUMENTS.name, SEARCH.name];
 const BACKUPS_PERMILLE = 150;
 const HISTORY_PERMILLE = 150;
+/** Few other worlds with followers have indexes. */
+const FOLLOWED_SEARCH_PERMILLE = 200;
 const EXPORTS_PERMILLE = 100;
 const TARGET_PERMILLE = 100;
 const REPAIRS_PERMILLE = 300;
@@ -240,7 +252,11 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
   const { timing, tuning, surroundings } = isHarsh ? general : quietWorld(general);
   const faults = isHarsh
     ? general.faults
-    : { ...thinned(general.faults, random, random.pick(FAULT_RARITIES)), sickDiskEveryMs: 0, crashAtMarkPermille: 0 };
+    : {
+        ...thinned(general.faults, random, random.pick(FAULT_RARITIES)),
+        sickDiskEveryMs: 0,
+        crashAtMarkPermille: 0,
+      };
   const maybes = isHarsh
     ? general.maybes
     : {
@@ -316,7 +332,9 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
     startCollectionCallers(driver, audit);
     workload.messages.subscribeThrough(driver);
   });
-  const cluster = options.isSplit ? [new ShardedCluster(world, audit.generator.keys, options.tellersPermille)] : [];
+  const cluster = options.isSplit
+    ? [new ShardedCluster(world, audit.generator.keys, options.tellersPermille)]
+    : [];
   const upgrade = options.upgrade ? [startUpgrade(world, audit.oracle, options.upgrade)] : [];
   const backups = options.hasBackups ? [new Backups(audit)] : [];
   // The searched clients scan and drop the bucket that these use.

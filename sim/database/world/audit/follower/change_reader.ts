@@ -1,6 +1,6 @@
 /**
  * A change stream that begins with a snapshot. At each of its moments, the keys that its events alone have built (`event_log.ts`) must be
- * the model's. After a gap the operator empties its directory and its target, as the error asks. After a switch the same holds for the
+ * the model's, and so must its indexes. After a gap the operator empties its directory and its target, as the error asks. After a switch the same holds for the
  * successor's moments and model, from its first state on.
  */
 
@@ -8,7 +8,7 @@ import type { Follower } from '../../../../../src/backup/follower/follower.ts';
 import { hasCode } from '../../../../../src/backup/history/history_store.ts';
 import { sometimes } from '../../../../../src/base/rare.ts';
 import { ChangeStream } from '../../../../../src/changes/stream/change_stream.ts';
-import type { ChangeFilter } from '../../../../../src/changes/stream/event.ts';
+import { type ChangeFilter, INCLUDED } from '../../../../../src/changes/stream/event.ts';
 import { hasKey } from '../../../../../src/codec/slots.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
 import { isRestoring } from '../../../../../src/kv/expiry/restore_deadlines.ts';
@@ -18,13 +18,14 @@ import { shardOfGroup } from '../../../../../src/kv/shard/shard_group.ts';
 import type { StateMachine } from '../../../../../src/kv/state_machine.ts';
 import { DATABASES } from '../../../model/command.ts';
 import { typeOf } from '../../../model/commands/keys.ts';
-import { isLive, nameOf, type Stored, visibleAt } from '../../../model/database.ts';
+import { isLive, nameOf, type Records, type Stored, visibleAt } from '../../../model/database.ts';
 import { bytesOf, textOf } from '../../../model/reply.ts';
 import type { Actor } from '../../profiles/profile.ts';
 import type { Audited } from '../audited.ts';
 import type { ContinuousBackup } from '../history/continuous_backup.ts';
 import type { Ends } from '../history/entry_order.ts';
 import { EventLog, SinkFailure } from './event_log.ts';
+import { indexesOfModel, indexOfEvent } from './expected_indexes.ts';
 import { differenceOf } from './expected_parts.ts';
 import { DIRECTORY, describe, drawTuning, Following } from './following.ts';
 import type { Life } from './outside_machine.ts';
@@ -38,6 +39,7 @@ export class ChangeReader implements Actor {
   readonly #following: Following;
   readonly #log: EventLog;
   readonly #filter: ChangeFilter;
+  readonly #hasFurtherEvents: boolean;
   #stream: ChangeStream | null = null;
   #hasGap = false;
   #checked: Ends | null = null;
@@ -60,6 +62,7 @@ export class ChangeReader implements Actor {
     this.#following = following;
     this.#log = new EventLog((what) => following.fail(what));
     this.#log.failPermille = random.pick([0, 0, 30]);
+    this.#hasFurtherEvents = random.fork('further events').chance(700);
     this.#filter = {
       buckets: random.pick([[], [], [], [`db${DATABASES[0]}`]]),
       prefixes: random.chance(200)
@@ -104,6 +107,7 @@ export class ChangeReader implements Actor {
       source: following.sourceOf(life),
       sink: this.#log.open(life),
       filter: this.#filter,
+      included: this.#hasFurtherEvents ? INCLUDED : [],
       start: 'snapshot',
     });
     this.#stream = stream;
@@ -171,7 +175,19 @@ export class ChangeReader implements Actor {
           );
       }
     }
+    if (this.#hasFurtherEvents) this.#checkFurtherEvents(machines, records);
     sometimes('the keys that the change stream builds are compared with the oracle');
+  }
+
+  #checkFurtherEvents(machines: readonly StateMachine[], records: Records): void {
+    const [{ indexes, hasSnapshotEnd }, { buckets }] = [this.#log, this.#filter];
+    if (!hasSnapshotEnd) this.#following.fail('has not told the end of its snapshot');
+    // The model has a definition from its commit on.
+    if (machines.some(({ shard }) => (shard?.intents.size ?? 0) > 0)) return;
+    const found = [...indexes.values()].map(indexOfEvent).sort();
+    const right = indexesOfModel(records, buckets).sort();
+    if (found.join() !== right.join())
+      this.#following.fail(`gives the indexes\n${found.join('\n')}\nbut there are\n${right.join('\n')}`);
   }
 
   #differenceAt(

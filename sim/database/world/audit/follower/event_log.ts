@@ -9,7 +9,7 @@
 import { Waits } from '../../../../../src/backup/waits.ts';
 import { sometimes } from '../../../../../src/base/rare.ts';
 import type { Sink } from '../../../../../src/changes/stream/change_stream.ts';
-import type { StreamEvent } from '../../../../../src/changes/stream/event.ts';
+import type { DefinitionEvent, StreamEvent } from '../../../../../src/changes/stream/event.ts';
 import { compareIds } from '../../../../../src/changes/stream/event_id.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
 import { textOf } from '../../../model/reply.ts';
@@ -24,6 +24,9 @@ export class EventLog {
   rebuilt = new RebuiltKeys();
   /** The last event of each shard, by its history and first slot. */
   readonly lastEvents = new Map<string, StreamEvent>();
+  /** The last event of each index that exists, by its bucket and name. */
+  readonly indexes = new Map<string, DefinitionEvent>();
+  hasSnapshotEnd = false;
   /** The share of the sink's calls that fail. */
   failPermille = 0;
   readonly #fail: (what: string) => void;
@@ -71,7 +74,8 @@ export class EventLog {
   #keep(count: number): void {
     if (count === this.#events.size) return;
     const kept = [...this.#events.values()].slice(0, count);
-    for (const known of [this.#events, this.lastEvents, this.#transactions]) known.clear();
+    for (const known of [this.#events, this.lastEvents, this.#transactions, this.indexes]) known.clear();
+    this.hasSnapshotEnd = false;
     this.rebuilt = new RebuiltKeys();
     for (const event of kept) this.#add(event);
   }
@@ -95,6 +99,12 @@ export class EventLog {
     this.#transactions.add(`${shard} ${transaction}`);
     this.lastEvents.set(shard, event);
     this.#events.set(id, event);
+    if (this.hasSnapshotEnd && event.op.startsWith('snapshot')) this.#failAt(event, 'the snapshot has ended');
+    this.hasSnapshotEnd ||= event.op === 'snapshot-end';
+    if (event.op === 'index' && event.commands.length > 0)
+      this.indexes.set(`${event.bucket} ${event.name}`, event);
+    else if (event.op === 'index' && !this.indexes.delete(`${event.bucket} ${event.name}`))
+      this.#failAt(event, 'that index did not exist');
     try {
       if (event.key !== null) this.rebuilt.apply(event);
     } catch (error) {

@@ -12,7 +12,7 @@ import type { Disk } from '../../../../../src/io/disk.ts';
 import type { Network } from '../../../../../src/io/network.ts';
 import { runSteps, type Steps } from '../../../../../src/io/steps.ts';
 import { SimClock } from '../../../../env/clock.ts';
-import { type InjuryKind, SimDisk } from '../../../../env/disk.ts';
+import { type CrashShapes, type InjuryKind, SimDisk } from '../../../../env/disk.ts';
 import { SimCrash, SimProcess } from '../../../../env/process.ts';
 import type { SimRandom } from '../../../../env/random.ts';
 import type { WorldState } from '../../state.ts';
@@ -132,9 +132,9 @@ export class OutsideMachine {
     random.pick([inside, inside, () => this.cutPower(), () => this.process.crash()])();
   }
 
-  cutPower(): void {
+  cutPower(shapes: CrashShapes = {}): void {
     this.process.crash();
-    this.disk.crash();
+    this.disk.crash(shapes);
   }
 
   /** The program ends its process after an error, without closing anything. */

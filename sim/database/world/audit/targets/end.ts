@@ -17,6 +17,8 @@ export interface EndParts {
 
 export interface End {
   readonly filter: ChangeFilter;
+  /** Those that `--include` names. */
+  readonly takesFurtherEvents?: boolean;
   /** Opens the real target, for one run of the stream. */
   open(life: Life, context: TargetContext): Steps<Target>;
   /** The stream has passed all events up to the follower's moment, which lies after the snapshot. */

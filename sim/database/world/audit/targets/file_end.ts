@@ -9,17 +9,17 @@ import { FileTarget } from '../../../../../src/changes/file_target.ts';
 import type { Target, TargetContext } from '../../../../../src/changes/target.ts';
 import type { SharedFile } from '../../../../../src/io/shared_file.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
-import { describe, type Reply } from '../../../model/reply.ts';
 import { repeat } from '../../profiles/profile.ts';
 import type { Life } from '../follower/outside_machine.ts';
 import type { End, EndParts } from './end.ts';
-import { bytesIn, factsOf, type JsonObject } from './given_events.ts';
+import { differenceOf, type JsonObject, lineOf } from './event_facts.ts';
 
 const FOLDER = '/events';
 const STEP_MS = 100;
 
 export class FileEnd implements End {
   readonly filter = { buckets: [], prefixes: [] };
+  readonly takesFurtherEvents = true;
   readonly onCalm: () => void;
   readonly #parts: EndParts;
   /** The number of the file that the path names. */
@@ -30,9 +30,13 @@ export class FileEnd implements End {
   constructor(parts: EndParts) {
     const { random } = parts.following;
     const rotationPermille = random.pick([0, 0, 100]);
+    const cutPermille = random.pick([0, 100, 300]);
     this.#parts = parts;
     this.onCalm = repeat(parts.audit.world, STEP_MS, () => {
       if (random.chance(rotationPermille)) this.#current++;
+      // Few power cuts meet unsynced lines and keep a later sector without an earlier one.
+      else if (this.#unsynced.has(this.#current) && random.chance(cutPermille))
+        parts.following.machine.cutPower({ content: 'keep-any' });
     });
   }
 
@@ -71,21 +75,10 @@ export class FileEnd implements End {
       return '';
     }
     const object: JsonObject = JSON.parse(line);
-    const { id, bucket, type, op, members = [], expires_at_ms: expiry = null } = object;
-    const event = given.all.get(`${id}`);
-    const count = op === 'delete' ? 0 : (members as unknown[]).length;
-    const told = [
-      bucket,
-      bytesIn(object, 'key'),
-      type,
-      op,
-      bytesIn(object, 'after'),
-      count,
-      expiry,
-    ] as Reply[];
-    if (event !== undefined && event.key !== null && JSON.stringify(told) !== JSON.stringify(factsOf(event)))
-      following.fail(`has written ${describe(told)} for ${describe(factsOf(event))}`);
-    return `${id}`;
+    const event = given.all.get(`${object.id}`);
+    const difference = event && differenceOf(object, lineOf(event));
+    if (difference) following.fail(`has written ${difference}`);
+    return `${object.id}`;
   }
 
   #openFile({ disk, clock, random }: Life): SharedFile {

@@ -3,10 +3,9 @@
  * ends check that they arrive. After a stop in order, none may come again.
  */
 
-import type { KeyEvent, StreamEvent } from '../../../../../src/changes/stream/event.ts';
+import type { StreamEvent } from '../../../../../src/changes/stream/event.ts';
 import { eventOfSet } from '../../../../../src/changes/stream/event_batch.ts';
 import type { Target } from '../../../../../src/changes/target.ts';
-import { type Reply, textOf } from '../../../model/reply.ts';
 
 export class GivenEvents {
   /** By id, in the order in which they came first. */
@@ -81,20 +80,4 @@ export class GivenEvents {
     const lost = [...lanes.values()].flat().find(({ id }) => this.confirmed.has(id));
     if (lost !== undefined) this.#fail(`has lost the confirmed event ${lost.id}`);
   }
-}
-
-export type JsonObject = Readonly<Record<string, unknown>>;
-
-/** The bytes under that name, by the manual's rule, with one character for each. */
-export function bytesIn(object: JsonObject | null, name: string): string | null {
-  const [text, coded] = [object?.[name], object?.[`${name}_base64`]];
-  if (typeof coded === 'string') return textOf(Buffer.from(coded, 'base64'));
-  return typeof text === 'string' ? textOf(Buffer.from(text)) : null;
-}
-
-/** What a line and a message must both tell of an event. */
-export function factsOf(event: KeyEvent): Reply[] {
-  const { bucket, key, type, op, after, members, expiresAtMs } = event;
-  const change = op === 'delete' ? [null, 0, null] : [after && textOf(after), members.length, expiresAtMs];
-  return [bucket, textOf(key), type, op, ...change];
 }

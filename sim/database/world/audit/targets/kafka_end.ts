@@ -2,7 +2,8 @@
  * The real Kafka target writes to a simulated topic, which takes the library's place. Its producers are slow, give up after some
  * partitions have their messages, and let others arrive late. The topic may be small, be compacted, or keep its settings to itself.
  *
- * - Each key's messages tell its events, in order and without a gap, and a tombstone follows each delete.
+ * - Each key's messages tell its events, in order and without a gap, and a tombstone follows each delete. Each partition gets the
+ *   end of the snapshot.
  * - A compacted topic gets no part of a value, and no producer outlives its sequence numbers.
  * - The stream stops only for a reason that is true, and goes on once the operator has done what it asks for.
  */
@@ -17,15 +18,16 @@ import {
   type Topic,
 } from '../../../../../src/changes/kafka/kafka_client.ts';
 import { KafkaTarget } from '../../../../../src/changes/kafka/kafka_target.ts';
+import type { StreamEvent } from '../../../../../src/changes/stream/event.ts';
 import type { Target, TargetContext } from '../../../../../src/changes/target.ts';
 import { crc32 } from '../../../../../src/codec/crc32.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
-import { describe, type Reply, textOf } from '../../../model/reply.ts';
+import { textOf } from '../../../model/reply.ts';
 import type { Life } from '../follower/outside_machine.ts';
 import type { End, EndParts } from './end.ts';
-import { bytesIn, factsOf, type JsonObject } from './given_events.ts';
+import { differenceOf, envelopeOf, type JsonObject, lineOf } from './event_facts.ts';
 
-const OPS: JsonObject = { r: 'snapshot', c: 'create', u: 'update', d: 'delete' };
+const COMPACTED_PERMILLE = 400;
 /** The header of a batch, and the framing of each record. */
 const [BATCH_BYTES, RECORD_BYTES] = [61, 12];
 /** With the tiny size, a producer that has sent so many messages stands for one at the end of its sequence numbers. */
@@ -33,6 +35,7 @@ const TINY_PRODUCER_MESSAGES = 2;
 
 export class KafkaEnd implements End {
   readonly filter = { buckets: [], prefixes: [] };
+  readonly takesFurtherEvents: boolean;
   readonly #parts: EndParts;
   readonly #partitionCount: number;
   readonly #tellsSettings: boolean;
@@ -40,7 +43,7 @@ export class KafkaEnd implements End {
   /** The messages of all partitions. A key has only one, so this order is that of its partition. */
   #log: KafkaMessage[] = [];
   #bytesMax: number;
-  #isCompacted: boolean;
+  #isCompacted = false;
   #failPermille: number;
 
   constructor(parts: EndParts) {
@@ -50,11 +53,14 @@ export class KafkaEnd implements End {
     this.#tellsSettings = random.chance(700);
     this.#hasSchemas = random.chance(150);
     this.#bytesMax = random.pick([1500, 8000, 1 << 20]);
-    this.#isCompacted = this.#tellsSettings && random.chance(300);
+    this.takesFurtherEvents = !this.#hasSchemas;
     this.#failPermille = random.pick([0, 50, 250]);
   }
 
   open(life: Life, context: TargetContext): Steps<Target> {
+    // The first part of a value ends that, so the operator tries it again and again.
+    this.#isCompacted =
+      this.#tellsSettings && !this.#parts.following.isCalm && life.random.chance(COMPACTED_PERMILLE);
     const client = { readTopic: () => this.#readTopic(life), newProducer: () => this.#newProducer(life) };
     const place = { brokers: [{ host: 'kafka', port: 9092 }], topic: 'changes' };
     return KafkaTarget.open({ ...place, client, version: '1', hasSchemas: this.#hasSchemas }, context);
@@ -80,7 +86,9 @@ export class KafkaEnd implements End {
     /** By key, the deletes that no tombstone has followed yet. */
     const open = new Map<string, string>();
     const seen = new Set<string>();
-    for (const { key, value } of this.#log) {
+    /** The partitions that have the end of the snapshot, by its id. */
+    const ends = new Map<string, Set<number | undefined>>();
+    for (const { key, value, partition } of this.#log) {
       const name = textOf(key);
       if (value === undefined) {
         open.delete(name);
@@ -88,14 +96,18 @@ export class KafkaEnd implements End {
       }
       const { id, op } = this.#read(key, value);
       ids.push(id);
+      if (given.all.get(id)?.op === 'snapshot-end') ends.getOrInsert(id, new Set()).add(partition);
       if (seen.has(id)) continue;
       seen.add(id);
       if (open.has(name)) following.fail(`has sent ${id} before the tombstone of ${open.get(name)}`);
-      if (op === 'delete') open.set(name, id);
+      if (op === 'd') open.set(name, id);
     }
     for (const id of open.values())
       if (given.confirmed.has(id)) following.fail(`has sent no tombstone for ${id}`);
-    given.checkArrived(ids, ({ bucket, key }) => key && `${bucket} ${textOf(key)}`);
+    for (const [id, { size }] of ends)
+      if (given.confirmed.has(id) && size !== this.#partitionCount)
+        following.fail(`has sent the end of the snapshot to ${size} partitions`);
+    given.checkArrived(ids, laneOf);
     if (ids.length > 0) sometimes('the messages of a topic are compared with their events');
   }
 
@@ -105,27 +117,38 @@ export class KafkaEnd implements End {
 
   #read(key: Buffer, value: Buffer): { readonly id: string; readonly op: unknown } {
     const { following, given } = this.#parts;
-    const [names, envelope] = [key, value]
-      .map((bytes) => JSON.parse(`${bytes}`))
-      .map((json) => json.payload ?? json);
-    const { before, after, source } = envelope;
-    const [op, list] = [OPS[envelope.op], after?.members ?? []];
-    const name =
-      names.key_encoding === 'base64' ? bytesIn({ key_base64: names.key }, 'key') : bytesIn(names, 'key');
-    const { length } = this.#hasSchemas && list.length > 0 ? JSON.parse(list) : list;
-    const told = [
-      names.bucket,
-      name,
-      (after ?? before).type,
-      op,
-      bytesIn(after, 'value'),
-      length,
-      after?.expires_at_ms ?? null,
-    ] as Reply[];
+    const [names, envelope] = [key, value].map(payloadOf);
+    const { op, before, after, transaction, message } = envelope;
+    const { version: _version, connector: _connector, name: _name, ...source } = envelope.source;
     const event = given.all.get(source.id);
-    if (event !== undefined && event.key !== null && JSON.stringify(told) !== JSON.stringify(factsOf(event)))
-      following.fail(`has sent ${describe(told)} for ${describe(factsOf(event))}`);
+    if (event === undefined) return { id: source.id, op };
+    const difference =
+      event.key === null
+        ? differenceOf({ op, ...message }, { op: 'm', prefix: event.op, content: lineOf(event) })
+        : differenceOf(
+            {
+              names: this.#rowOf(names),
+              op,
+              before: this.#rowOf(before),
+              after: this.#rowOf(after),
+              source,
+              transaction,
+            },
+            { names: { bucket: event.bucket, key: event.key }, ...envelopeOf(event) },
+          );
+    if (difference !== null) following.fail(`has sent ${difference}`);
     return { id: source.id, op };
+  }
+
+  /** The row as it is without schemas. */
+  #rowOf(row: JsonObject | null): JsonObject | null {
+    if (row === null || !this.#hasSchemas) return row;
+    const { key, key_encoding: encoding, members, ...rest } = row;
+    return {
+      ...rest,
+      [encoding === 'base64' ? 'key_base64' : 'key']: key,
+      members: members && JSON.parse(`${members}`),
+    };
   }
 
   *#readTopic({ clock, random }: Life): Steps<Topic> {
@@ -164,7 +187,10 @@ export class KafkaEnd implements End {
     if (this.#isCompacted && messages.some(isPartial))
       following.fail('sends a part of a value to a compacted topic');
     yield* waits.pause(random.below(2));
-    for (const batch of Map.groupBy(messages, ({ key }) => crc32(key) % this.#partitionCount).values()) {
+    for (const batch of Map.groupBy(
+      messages,
+      ({ key, partition }) => partition ?? crc32(key) % this.#partitionCount,
+    ).values()) {
       const bytes = batch.reduce(
         (sum, { key, value }) => sum + RECORD_BYTES + key.length + (value?.length ?? 0),
         BATCH_BYTES,
@@ -180,8 +206,18 @@ export class KafkaEnd implements End {
   }
 }
 
+function payloadOf(bytes: Buffer | undefined) {
+  const json = JSON.parse(`${bytes ?? '{}'}`);
+  return json.payload ?? json;
+}
+
 function isPartial({ value }: KafkaMessage): boolean {
-  const json = JSON.parse(`${value ?? '{}'}`);
-  const { op, after, source } = json.payload ?? json;
-  return source?.continues === true || (op === 'u' && bytesIn(after, 'value') === null);
+  const { op, after, source } = payloadOf(value);
+  return source?.continues === true || (op === 'u' && after.value === null);
+}
+
+/** Null for a drop, which is not sent. */
+function laneOf(event: StreamEvent): string | null {
+  if (event.key !== null) return `${event.bucket} ${textOf(event.key)}`;
+  return event.op === 'drop' ? null : `${event.op}: ${event.bucket} ${'name' in event && event.name}`;
 }

@@ -21,6 +21,7 @@ export const REDIS_ADDRESS = { host: 'redis', port: 6379 };
 const KNOWN =
   /^(MULTI|EXEC|(UN)?WATCH|SELECT|INFO|DEL|GET|SET(RANGE|BIT)?|P(TTL|EXPIREAT|ERSIST)|JSON\.SET|H(SET|DEL|PEXPIREAT)|[LR](PUSH|POP)|L(SET|REM|INSERT)|[SZ](ADD|REM)|X[A-Z]+)$/;
 const STEP_MS = 100;
+const LATE_EXEC_PERMILLE = 400;
 
 interface Session {
   readonly connection: Connection;
@@ -130,8 +131,9 @@ export class SimRedis {
   #answer(session: Session, words: Words): Expected {
     const [verb] = words;
     if (verb === 'EXEC') return this.#exec(session);
-    // The worst time is after the next attempt has read what Redis has.
-    if (verb === 'SET') for (const late of this.#late.splice(0)) this.#exec(late);
+    // The worst times are after the next attempt has read what Redis has, and after later writes.
+    if (verb === 'MULTI' && this.#random.chance(LATE_EXEC_PERMILLE))
+      for (const late of this.#late.splice(0)) this.#exec(late);
     const isOverLimit = this.#isFull && session.queued !== null;
     if (!KNOWN.test(verb) || isOverLimit) {
       session.hasRefusal ||= session.queued !== null;

@@ -6,6 +6,7 @@
 import { hasCode } from '../../../../../src/backup/history/history_store.ts';
 import { EnvelopeError } from '../../../../../src/base/errors.ts';
 import type { ChangeStream, StreamStep } from '../../../../../src/changes/stream/change_stream.ts';
+import { INCLUDED } from '../../../../../src/changes/stream/event.ts';
 import { StreamDirectory } from '../../../../../src/changes/stream_directory.ts';
 import { StreamRun } from '../../../../../src/changes/stream_run.ts';
 import type { Target } from '../../../../../src/changes/target.ts';
@@ -35,11 +36,7 @@ export class TargetStream implements Actor {
   #run: StreamRun | null = null;
   #hasGap = false;
 
-  constructor(
-    audit: Audited,
-    history: ContinuousBackup | null,
-    sort: TargetSort,
-  ) {
+  constructor(audit: Audited, history: ContinuousBackup | null, sort: TargetSort) {
     const following = new Following(`stream-to-${sort}`, {
       audit,
       history,
@@ -102,6 +99,7 @@ export class TargetStream implements Actor {
         source: following.sourceOf(life),
         target: this.#given.watch(target),
         filter: end.filter,
+        included: end.takesFurtherEvents ? INCLUDED : [],
         start: 'snapshot',
         onStep: (step, stream) => {
           if (step === 'moment' && !wasStored) following.onContact();
