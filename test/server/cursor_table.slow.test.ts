@@ -17,6 +17,15 @@ describe('remembered cursors', () => {
     expect(later.find(cursor, 'ann')).toBeNull();
   });
 
+  it('stay deleted if their news arrives late', () => {
+    const table = new CursorTable(new SimRandom('cursors'));
+    const key = new Uint8Array(9);
+    table.learn(7n, key, 'ann');
+    table.open(7n, 'ann')?.delete();
+    table.learn(7n, key, 'ann');
+    expect(table.find(7n, 'ann')).toBeNull();
+  });
+
   it('keep no more memory than their keys', () => {
     const table = new CursorTable(new SimRandom('cursors'));
     const cursor = table.remember(new Uint8Array(1000).subarray(0, 9), 'ann');

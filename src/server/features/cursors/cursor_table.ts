@@ -23,6 +23,7 @@ export const CURSORS_MAX = 10_000;
 const UNUSED_PER_USED = 4;
 /** Memory of an entry, not counting its key. */
 const OVERHEAD_BYTES = 100;
+const DELETED_MAX = 1000;
 const START = new Uint8Array(0);
 
 /** The `share` of a scan of all slots. */
@@ -50,6 +51,8 @@ export class CursorTable implements CursorMemory {
   /** Both oldest first. */
   readonly #unused = new Map<bigint, Cursor>();
   readonly #used = new Map<bigint, Cursor>();
+  /** The latest that were deleted, oldest first. The news of a cursor may arrive after its deletion. */
+  readonly #deleted = new Set<bigint>();
   #bytes = 0;
   #next: bigint | null = null;
   #nextForScript: bigint | null = null;
@@ -120,6 +123,9 @@ export class CursorTable implements CursorMemory {
     if (found !== undefined) this.#bytes -= bytesOfCursor(found);
     this.#unused.delete(number);
     this.#used.delete(number);
+    this.#deleted.add(number);
+    const [oldest] = this.#deleted;
+    if (this.#deleted.size > DELETED_MAX) this.#deleted.delete(oldest);
   }
 
   rememberForScript(key: Uint8Array, user: string): bigint {
@@ -130,7 +136,8 @@ export class CursorTable implements CursorMemory {
   learn(number: bigint, key: Uint8Array, user: string, share = ALL_SLOTS, held?: BlockPlace): void {
     // The rows are not idle while a client reads them at another node.
     if (held !== undefined) this.#rows?.piece(held, 0);
-    if (this.get(number) === undefined) this.#add({ number, key, user, share, held });
+    if (this.get(number) !== undefined || this.#deleted.has(number)) return;
+    this.#add({ number, key, user, share, held });
   }
 
   get(number: bigint): Cursor | undefined {
