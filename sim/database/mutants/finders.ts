@@ -142,7 +142,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     search-alter-reads-nothing search-answers-amid-backlog search-backlog-lacks-last-key
     search-drop-leaves-records search-finds-keys-of-other-shard search-follows-one-key
     search-graph-keeps-old-vector search-index-survives-flush search-keeps-old-number search-keeps-old-vector
-    search-length-only-grows search-stays-skipped`,
+    search-length-only-grows search-stays-skipped changes-keep-a-dropped-index`,
   shards: `
     abandoned-intent-stays border-slot-in-both-halves decision-forgotten-early gone-client-takes-element
     members-left-by-a-split missed-split-stays-missing scan-misses-a-new-shard split-before-fork
@@ -165,9 +165,11 @@ export const FINDERS: Readonly<Record<string, string>> = {
     value-versions-all-kept view-kept`,
   'table-repair': `
     failed-entry-skipped mended-as-of-another-entry writes-behind-a-refused-one`,
+  talks: `
+    arity-always-exact held-rows-repeat packed-negative-too-short shrink-ignores-replicas`,
   targets: `
     file-target-confirms-unsynced file-target-keeps-zeros kafka-target-compacts-members kafka-target-counts-batches
-    kafka-target-skips-a-large-batch redis-target-repeats-a-multi redis-target-shows-halves
+    kafka-target-skips-a-large-batch line-lacks-old-expiry redis-target-repeats-a-multi redis-target-shows-halves
     redis-target-watches-no-mark`,
   'time-trial': `
     carried-out-where-answered condition-ignored deleted-only-where-asked drop-forgotten-with-restart
@@ -178,6 +180,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'two-regions': `
     fence-stays-open successor-tells-nobody repair-skips-deleted-keys standby-never-expires
     lag-from-the-end-of-a-cut lockout-ends-with-a-restart standby-keeps-its-first-users`,
+  undo: `
+    undo-copies-nothing undo-takes-all-candidates undo-takes-one-prefix`,
   vectors: `
     vector-arena-never-released vector-checkpoint-of-old-generation vector-checkpoint-orphaned
     vector-checkpoint-unchecked vector-checkpoint-unsynced vector-checkpoint-while-building

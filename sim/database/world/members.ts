@@ -155,6 +155,15 @@ export class Members {
     });
   }
 
+  /** Notes that the caller will ask for these removals by itself. Returns false if it must not. */
+  mayShrinkBy(leaving: readonly number[]): boolean {
+    for (const id of leaving) {
+      if (!this.#mayRemove(id)) return false;
+      this.#removals.set(id, (this.#removals.get(id) ?? 0) + 1);
+    }
+    return true;
+  }
+
   /** Sends MEMBER LIST. The reply must match a configuration that existed between request and reply. */
   list(node: number): void {
     const { invariants } = this.#world;

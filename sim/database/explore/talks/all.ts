@@ -6,15 +6,18 @@ import type { Harness } from '../run/harness.ts';
 import { entranceOf, type Setup } from '../short_scenario.ts';
 import { CONNECTIONS } from './clients/connections.ts';
 import { FUNCTIONS } from './clients/functions.ts';
+import { LUA_LIBRARIES } from './clients/lua_libraries.ts';
 import { SUBSCRIPTIONS } from './clients/subscriptions.ts';
 import { TRACKING } from './clients/tracking.ts';
 import { USERS } from './clients/users.ts';
 import { COPIES } from './exchange/copies.ts';
 import { FOLLOWERS } from './keys/followers.ts';
 import { OWN_KEYS } from './keys/own_keys.ts';
+import { ROW_CURSORS } from './keys/row_cursors.ts';
 import { PROMISES } from './operations/promises.ts';
 import { SESSIONS } from './operations/sessions.ts';
 import { CLUSTER_REPORTS } from './reports/cluster_reports.ts';
+import { COMMAND_REPORTS } from './reports/command_reports.ts';
 import { NODE_REPORTS } from './reports/node_reports.ts';
 import { doubtedTopics, INTERRUPTED, Talk, type Topic } from './talk.ts';
 
@@ -31,6 +34,9 @@ export const TOPICS: readonly Topic[] = [
   OWN_KEYS,
   PROMISES,
   SESSIONS,
+  LUA_LIBRARIES,
+  COMMAND_REPORTS,
+  ROW_CURSORS,
 ];
 
 export const TALKS = TOPICS.flatMap((topic) =>

@@ -62,6 +62,9 @@ export const INTERRUPTED = new Error('a talk was interrupted');
 /** The keys of talks lie in a database that the model does not use. */
 export const SCRATCH = 3;
 
+/** The words of a slot from which a talk draws its own cases. */
+export const SEEDS = Array.from({ length: 10_000 }, (_none, at) => `${at}`);
+
 /** A report may lag behind the cluster. A node needs some seconds to call a silent peer unreachable. */
 const REPORT_PAUSES_MS = [5, 100, 500, 1000, 2000, 4000, 8000];
 const NODE_ENDS = /^(crash|kill|stop)$/;

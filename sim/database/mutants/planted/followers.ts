@@ -97,4 +97,32 @@ export const FOLLOWER_MUTANTS: readonly Mutant[] = [
     find: 'if (system === null) return;',
     replace: 'if (system === null || this.wasConfirmed) return;',
   },
+  {
+    name: 'undo-takes-one-prefix',
+    what: 'an undo takes each prefix to lie inside the shortest',
+    file: 'src/changes/undo/scope.ts',
+    find: 'hasPrefix(one, own)',
+    replace: 'own.length <= one.length',
+  },
+  {
+    name: 'undo-copies-nothing',
+    what: 'an undo reports a copy of a conflict that it has not written',
+    file: 'src/changes/undo/restorer.ts',
+    find: '({ isCopied }) => !isCopied',
+    replace: '({ isCopied }) => isCopied',
+  },
+  {
+    name: 'undo-takes-all-candidates',
+    what: 'an undo without an end also restores the later deletions',
+    file: 'src/changes/undo/undo.ts',
+    find: '(candidate) => chosen.has(candidate)',
+    replace: '() => true',
+  },
+  {
+    name: 'changes-keep-a-dropped-index',
+    what: 'the change stream does not tell that an index is gone',
+    file: 'src/changes/stream/definitions.ts',
+    find: 'new Map([...gone, ...after])',
+    replace: 'new Map([...gone.slice(0, 0), ...after])',
+  },
 ];

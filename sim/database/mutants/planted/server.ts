@@ -315,4 +315,32 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     find: 'NO_BATCH : this.#batch.slice(results.length);',
     replace: 'NO_BATCH : this.#batch.slice(0, -results.length);',
   },
+  {
+    name: 'shrink-ignores-replicas',
+    what: 'a shrink begins although the members that stay cannot hold the replicas',
+    file: 'src/server/features/maintenance/shrink.ts',
+    find: 'count - causes.length < replicas',
+    replace: 'count < replicas',
+  },
+  {
+    name: 'held-rows-repeat',
+    what: "a cursor's next page begins at its last block",
+    file: 'src/server/features/cursors/cursor_table.ts',
+    find: 'held: placeAt(ahead)',
+    replace: 'held: placeAt(0)',
+  },
+  {
+    name: 'arity-always-exact',
+    what: 'COMMAND gives the arity of a command as exact',
+    file: 'src/protocol/command_info.ts',
+    find: 'args[0] === args[1] ? least : -least',
+    replace: 'least',
+  },
+  {
+    name: 'packed-negative-too-short',
+    what: 'cmsgpack packs a negative number into too few bytes',
+    file: 'src/script/libraries/cmsgpack.ts',
+    find: '-2 * number <= 256 ** size',
+    replace: '-number <= 256 ** size',
+  },
 ];

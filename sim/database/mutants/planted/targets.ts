@@ -76,4 +76,11 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     find: '    if (entries.length > 0) yield { bucket, records: entries };\n',
     replace: '',
   },
+  {
+    name: 'line-lacks-old-expiry',
+    what: "a line has the key's new expiry as its old one",
+    file: 'src/changes/event_json.ts',
+    find: '"expires_before_ms":${event.expiresBeforeMs}',
+    replace: '"expires_before_ms":${event.expiresAtMs}',
+  },
 ];

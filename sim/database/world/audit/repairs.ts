@@ -15,8 +15,10 @@ import { decodeStored, NEVER } from '../../../../src/kv/records/stored_value.ts'
 import { StateMachine } from '../../../../src/kv/state_machine.ts';
 import type { HostedGroup } from '../../../../src/server/cluster/groups/hosted_group.ts';
 import type { Node } from '../../../../src/server/node/node.ts';
+import { FIRST_GROUP } from '../../../../src/server/options/node_options.ts';
 import { clusterChecksum } from '../../../../src/server/peers/founders.ts';
 import { inspect } from '../../../../src/tools/inspect/inspect.ts';
+import type { Fields, Item } from '../../../../src/tools/inspect/item.ts';
 import { type Repair, repairStore } from '../../../../src/tools/inspect/repair.ts';
 import { verify } from '../../../../src/tools/inspect/verify.ts';
 import type { SimDisk } from '../../../env/disk.ts';
@@ -30,7 +32,7 @@ import { type Actor, repeat } from '../profiles/profile.ts';
 import type { Audited } from './audited.ts';
 import { problemOfRecords } from './records.ts';
 
-const EVERY_MS = 1300;
+const EVERY_MS = 700;
 const REPAIRED = '/repaired';
 const LISTEN = { host: 'repaired', port: PORT };
 
@@ -45,6 +47,7 @@ export function startRepairs({ world, keys }: Audited): Actor {
       const machine = new RecoveryMachine(disk);
       try {
         const files = verifiedFiles(machine);
+        checkSmallFiles(new RecoveryMachine(disk), node, random);
         const damaged = files.length > 0 && random.chance(500) ? random.pick(files) : null;
         if (damaged !== null) flipBit(machine.disk, damaged, random);
         const repaired = repair(machine, random.pick(['around', 'until']));
@@ -69,10 +72,49 @@ function verifiedFiles(machine: RecoveryMachine): string[] {
   if (damage.length + unknown.length > 0) throw new Error(`verify reports ${damage[0]?.what ?? unknown}`);
   const isUsed = (path: string): boolean => !leftovers.some((leftover) => path.startsWith(leftover));
   const files = machine.disk.files().filter((path) => /\/table-\d+$|\.log$/.test(path) && isUsed(path));
-  for (const path of files)
-    for (const { type, fields } of inspect(disk, path, { values: 'shown' }))
-      if (type === 'damage') throw new Error(`inspect reports ${fields.what} in ${path}`);
+  for (const path of files) {
+    const damaged = itemsOf(machine, path).find(({ type }) => type === 'damage');
+    if (damaged !== undefined) throw new Error(`inspect reports ${damaged.fields.what} in ${path}`);
+  }
   return files;
+}
+
+function itemsOf({ seams }: RecoveryMachine, path: string): Item[] {
+  return [...inspect(seams.disk, path, { values: 'shown' })];
+}
+
+/**
+ * `inspect` leads from `CURRENT` to a manifest and its tables, and shows the first group's vote. It and `verify` report a flipped
+ * bit in `CURRENT` or an identity.
+ */
+function checkSmallFiles(machine: RecoveryMachine, node: Node, random: SimRandom): void {
+  const { disk } = machine;
+  const fieldsOf = (path: string, type: string): Fields[] =>
+    itemsOf(machine, path).flatMap((item) => (item.type === type ? item.fields : []));
+  const current = `${DATA}/tables/CURRENT`;
+  const paths = disk.files();
+  if (!paths.includes(current)) return;
+  const manifest = paths.find(
+    (path) =>
+      Number(/^\/data\/tables\/manifest-(\d+)$/.exec(path)?.[1]) === fieldsOf(current, 'current')[0].manifest,
+  );
+  const [{ tables }] = fieldsOf(manifest ?? 'the manifest of CURRENT', 'state');
+  const numbers = paths.map((path) => Number(/^\/data\/tables\/table-(\d+)$/.exec(path)?.[1]));
+  const missing = (tables as readonly Fields[]).find(({ table }) => !numbers.includes(Number(table)));
+  if (missing !== undefined) throw new Error(`inspect lists the table ${missing.table}, which has no file`);
+  const votes = paths.filter((path) => /^\/data\/vote-[ab]$/.test(path));
+  const { term, vote } = node.groups.get(FIRST_GROUP)?.hardState.durable ?? { term: 0, vote: null };
+  const shown = votes.flatMap((path) => fieldsOf(path, 'vote'));
+  if (vote !== null && !shown.some((one) => one.term === term && one.vote === vote))
+    throw new Error(`inspect shows ${JSON.stringify(shown)}, and not the vote for ${vote} in term ${term}`);
+  const path = random.pick([current, ...paths.filter((one) => /\/identity-\d+$/.test(one))]);
+  const offset = random.below(disk.sizeOf(path));
+  disk.flipByte(path, offset);
+  if (
+    fieldsOf(path, 'damage').length === 0 ||
+    !verify(machine.seams.disk, DATA).damage.some((one) => one.path === path)
+  )
+    throw new Error(`inspect or verify misses the damage at ${offset} of ${path}`);
 }
 
 function flipBit(disk: SimDisk, path: string, random: SimRandom): void {

@@ -1,11 +1,12 @@
 /** Talks that begin something, let an operator change the cluster under it, and then see whether it has kept its promise. */
 
 import { DENIED } from '../../../model/execute.ts';
-import { ErrorReply, matches, type Reply } from '../../../model/reply.ts';
+import { describe, ErrorReply, matches, Refusal, type Reply } from '../../../model/reply.ts';
 import type { Words } from '../../../model/syntax.ts';
 import { routesBetween } from '../../../world/faults/faults.ts';
 import { FUNCTIONS } from '../clients/functions.ts';
 import { SPREAD_MS, shardsOf } from '../helpers/cluster.ts';
+import { isQuiet } from '../helpers/conditions.ts';
 import { times } from '../helpers/lists.ts';
 import { AT_NODES, doubtedTopics, preferring, SCRATCH, type Talk, type Topic, talk } from '../talk.ts';
 
@@ -14,6 +15,8 @@ const REJOIN_MS = 1200;
 /** Longer than a node trusts its copy of the users. */
 const UNTRUSTED_MS = 5200;
 const MOVE_MS = 30_000;
+const SHRUNK_TO = 3;
+const SHRINK_STEP_MS = 150;
 
 export const PROMISES: Topic = {
   name: 'promises',
@@ -26,6 +29,10 @@ export const PROMISES: Topic = {
       talk('OUTDATE (USER|FUNCTION) [LONG]', outdate, ['node']),
     ),
     ...preferring({ nodes: 4, splits: [8000] }, talk('EVACUATE node', evacuate, AT_NODES)),
+    ...preferring(
+      { nodes: 4, spares: 1, splits: [8000] },
+      talk('SHRINK [LEAD|CRASH|REFUSED]', shrink, ['node']),
+    ),
   ],
 };
 
@@ -158,4 +165,40 @@ function evacuate(t: Talk): void {
       ? null
       : { check: 'talk', message: `shard ${moves[0].first} has not moved to node ${moves[0].to}` };
   });
+}
+
+/** The first members stay, also if one that goes leads or is down. If one that stays is down, the shards would lack a replica. */
+function shrink(t: Talk): void {
+  const { state, args } = t;
+  const { world, setup } = state;
+  const idsOf = (): number[] => world.members.committed.members.map(({ id }) => id);
+  const [before, { node }] = [idsOf(), t.line.entrance];
+  const words = ['MEMBER', 'SHRINK', `${SHRUNK_TO}`];
+  const last = before.length;
+  if (!isQuiet(t) || state.isRearranged !== (setup.splits?.length ?? 0) > 0 || !setup.spares) return;
+  if (last !== SHRUNK_TO + 1 || node === last || !world.members.mayShrinkBy([last])) return;
+  state.onFault('member', [last]);
+  const down = args.has('CRASH')
+    ? last
+    : args.has('REFUSED') && state.isRearranged
+      ? (node % SHRUNK_TO) + 1
+      : null;
+  if (args.has('LEAD')) world.inject({ kind: 'command', node, text: `MEMBER TRANSFER ${last}` });
+  if (down !== null) {
+    state.onFault('crash', [down]);
+    world.inject({ kind: 'crash', node: down });
+  }
+  world.advance(REJOIN_MS);
+  if (down !== null && down !== last) {
+    t.expect(new Refusal('must not shrink'), words);
+    t.compare(idsOf(), before);
+    return;
+  }
+  let reply: Reply = null;
+  for (let ms = 0; reply !== 'OK'; ms += SHRINK_STEP_MS) {
+    if (ms > MOVE_MS) t.fail(`after ${MOVE_MS} ms still gets ${describe(reply)}`);
+    world.advance(SHRINK_STEP_MS);
+    reply = t.ask(words);
+  }
+  t.compare(idsOf(), before.slice(0, SHRUNK_TO));
 }
