@@ -80,7 +80,7 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     name: 'line-lacks-old-expiry',
     what: "a line has the key's new expiry as its old one",
     file: 'src/changes/event_json.ts',
-    find: '"expires_before_ms":${event.expiresBeforeMs}',
-    replace: '"expires_before_ms":${event.expiresAtMs}',
+    find: '{event.expiresBeforeMs}',
+    replace: '{event.expiresAtMs}',
   },
 ];

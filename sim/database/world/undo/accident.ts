@@ -87,9 +87,9 @@ export class Accident implements Actor {
     const random = world.random.fork('accident');
     this.#world = world;
     this.#random = random;
-    this.#model = new UndoModel(random.pick(['keep', 'keep', 'overwrite', 'copy'] as const));
+    this.#model = new UndoModel(random.pick(['keep', 'overwrite', 'copy'] as const));
     this.#prefixes = random.pick(PREFIXES);
-    this.#earlySteps = random.pick([0, 4, 12]);
+    this.#earlySteps = random.pick([0, 6, 12]);
     this.#store = new SimObjectStore(random.fork('store'));
     this.#store.failPermille = random.pick([0, 0, 20]);
     const following = { intervalMs: 60, baseEveryMs: random.pick([1000, 60_000]), keepMs: 0, graceMs: 2000 };
