@@ -29,6 +29,10 @@ interface Weights extends Pick<Profile, 'name' | 'stormMs'> {
   /** See `AuditOptions`. */
   readonly eventsMax: number;
   readonly tellersPermille: number;
+  /** Slow clients leave more of the events to faults and recoveries. */
+  readonly requestsMs: readonly number[];
+  /** See `thinned`. Outages are five times shorter than the general world's, so faults can come more often. */
+  readonly faultRarities: readonly number[];
   readonly splitPermille: number;
   readonly driversPermille: number;
   /** The share of runs in which the drivers use collections and subscribe. */
@@ -47,15 +51,13 @@ interface Weights extends Pick<Profile, 'name' | 'stormMs'> {
 /** A world that is aimed at one feature draws each other so many times less often. */
 const AIMED_RARITY = 3;
 const FAULTLESS_PERMILLE = 100;
-/** Slow clients leave more of the events to faults and recoveries. */
-const REQUESTS_MS = [4, 4, 10];
-/** Outages are five times shorter than the general world's, so faults can come more often. */
-const FAULT_RARITIES = [0.25, 0.5, 1];
 
 const USUAL = {
   nodes: [3, 3, 3, 4],
   clients: 5,
-  eventsMax: 7000,
+  eventsMax: 9000,
+  requestsMs: [4, 10, 10],
+  faultRarities: [0.25, 0.5, 1],
   tellersPermille: 0,
   splitPermille: 1000,
   driversPermille: 250,
@@ -65,11 +67,14 @@ const USUAL = {
   leanPermille: 850,
 };
 const DRIVEN = { stormMs: 4000, clients: 2, driversPermille: 1000, driverCollectionsPermille: 600 };
-/** The cluster is small and lean, which leaves the time to those who follow it. */
+/** The cluster is small, lean and slow, which leaves the time to those who follow it. They need seconds to recover from its faults. */
 const FOLLOWED = {
   ...USUAL,
-  stormMs: 3000,
-  nodes: [1, 1, 3],
+  stormMs: 5000,
+  eventsMax: 12_000,
+  requestsMs: [15, 30, 60],
+  faultRarities: [1, 2, 4],
+  nodes: [1, 1, 1, 3],
   clients: 3,
   splitPermille: 600,
   proxyPermille: 0,
@@ -143,6 +148,7 @@ const WEIGHTS: readonly Weights[] = [
     clients: 3,
     splitPermille: 400,
     leanPermille: 900,
+    faultRarities: [1],
     hasTwoRegions: true,
   },
 ];
@@ -214,7 +220,7 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
   const upgrade = { atMs, isHeld: atMs % 2 === 0 };
   const audit: AuditOptions = {
     clients: weights.clients,
-    requestMs: random.fork('pace').pick(REQUESTS_MS),
+    requestMs: random.fork('pace').pick(weights.requestsMs),
     eventsMax: weights.eventsMax,
     tellersPermille: weights.tellersPermille,
     isSplit: random.chance(weights.splitPermille),
@@ -249,11 +255,12 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
   const isHarsh = random.chance(weights.harshPermille);
   const isLean = random.chance(weights.leanPermille);
   const isHasty = !isHarsh && random.chance(HASTY_PERMILLE);
+  const rarity = random.pick(weights.faultRarities);
   const { timing, tuning, surroundings } = isHarsh ? general : quietWorld(general);
   const faults = isHarsh
     ? general.faults
     : {
-        ...thinned(general.faults, random, random.pick(FAULT_RARITIES)),
+        ...thinned(general.faults, random, rarity),
         sickDiskEveryMs: 0,
         crashAtMarkPermille: 0,
       };
@@ -285,7 +292,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
     },
     faults: {
       ...(random.chance(FAULTLESS_PERMILLE) ? NO_FAULTS : faults),
-      aimEveryMs: random.pick([0, 200, 400, 400, 800]),
+      aimEveryMs: rarity * random.pick([0, 800, 800, 1200]),
       outagePermille: isHarsh ? 1000 : 200,
       memberChangeEveryMs: 0,
       ...(isHasty && { slowDiskEveryMs: Math.ceil(1500 / nodes) }),

@@ -32,6 +32,8 @@ const STEP_MS = 100;
 /** A base may wait a minute for a lost answer. */
 const PATIENCE_MS = 150_000;
 const HISTORY_PERMILLE = 750;
+/** Faults are so many times rarer until a run shows a moment. Otherwise most followers would spend the storm on starting. */
+const STARTING_RARITY = 5;
 
 export interface FollowingParts extends Partial<Pick<OutsideParts, 'explains' | 'prepare'>> {
   readonly audit: Audited;
@@ -59,6 +61,8 @@ export class Following {
   readonly #parts: FollowingParts;
   readonly #stopStorm: () => void;
   #shown: Ends | null = null;
+  /** Since its last start. */
+  #hasShown = false;
   /** The node whose address it was given, until a moment shows that it knows the others. */
   #onlyContact: Machine | null = null;
   /** The history had a moment when the follower last started. */
@@ -77,15 +81,20 @@ export class Following {
       world,
       ...parts,
       explains: (error) => this.#explains(error),
+      prepare: () => {
+        this.#hasShown = false;
+        parts.prepare?.();
+      },
     });
     // A switch needs a standby that has got somewhere.
     const isEarly = world.options.audit?.secondRegion !== undefined;
-    const faultPermille = random.pick(isEarly ? [0, 30, 100, 200] : [0, 100, 300, 600]);
+    const faultPermille = random.pick(isEarly ? [0, 30, 100, 200] : [0, 100, 200, 400]);
     // A follower that starts late finds tables, and not only a log.
     const fromMs = isEarly ? 0 : random.pick([0, random.below(world.stormMs / 4 + 1)]);
     this.#stopStorm = repeat(world, STEP_MS, (nowMs) => {
       if (this.order.size > ENTRIES_MAX) this.abandon();
-      else if (nowMs >= fromMs && parts.mayStart?.() !== false) this.machine.step(faultPermille);
+      else if (nowMs >= fromMs && parts.mayStart?.() !== false)
+        this.machine.step(this.#hasShown ? faultPermille : faultPermille / STARTING_RARITY);
     });
   }
 
@@ -98,7 +107,7 @@ export class Following {
     startMs = Number.POSITIVE_INFINITY,
   ): ClusterSource | HistorySource {
     const { world } = this.#parts.audit;
-    const intervalMs = Math.ceil(world.stormMs / random.pick([10, 40, 200])) + 5;
+    const intervalMs = Math.ceil(world.stormMs / random.pick([20, 70, 200])) + 5;
     if (this.history !== null) {
       const objects = this.history.store.attach(clock);
       this.#hadBase = momentsOf(this.history.store.names()).length > 0;
@@ -128,6 +137,7 @@ export class Following {
     const last = this.#shown ?? [];
     if (!covers(positions, last)) this.fail(`goes back from ${describe(last)} to ${describe(positions)}`);
     this.#shown = positions;
+    this.#hasShown = true;
   }
 
   /** Its moments are those of the successor from now on. */

@@ -30,7 +30,7 @@ export class FileEnd implements End {
   constructor(parts: EndParts) {
     const { random } = parts.following;
     const rotationPermille = random.pick([0, 0, 100]);
-    const cutPermille = random.pick([0, 100, 300]);
+    const cutPermille = random.pick([0, 50, 150]);
     this.#parts = parts;
     this.onCalm = repeat(parts.audit.world, STEP_MS, () => {
       if (random.chance(rotationPermille)) this.#current++;

@@ -60,10 +60,10 @@ export class SimRedis {
     // A Redis whose clock is ahead lets keys expire that the cluster still changes.
     const aheadMs = random.pick([0, 0, 300, 3000, -3000, 3_600_000]);
     this.#clock.jumpWallMs(world.machine(1).clock.wallMs() + aheadMs - this.#clock.wallMs());
-    this.#cutPermille = random.pick([0, 150, 400]);
+    this.#cutPermille = random.pick([0, 100, 200, 400]);
     const network = world.network.attach(process, REDIS_ADDRESS.host);
     process.run(() => network.listen(REDIS_ADDRESS, (connection) => this.#accept(connection), fail));
-    const faultPermille = random.pick([0, 50, 200]);
+    const faultPermille = random.pick([0, 30, 100]);
     this.#stopStorm = repeat(world, STEP_MS, () => {
       if (random.chance(400)) this.#heal();
       if (!random.chance(faultPermille)) return;
