@@ -327,6 +327,13 @@ describe('a repaired store', () => {
     expect(contents(rig, '/db')).toEqual(found);
   });
 
+  it('reports a bad sector at the end of the log, which looks like a torn tail', () => {
+    const { rig } = start();
+    const path = filesUnder(rig, '/db').findLast((one) => one.endsWith('.log')) ?? '';
+    rig.disk.breakSector(path, lastByte(rig, path) - 1);
+    expect(repaired(rig).losses).toMatchObject([{ path, what: 'the end of the log cannot be read' }]);
+  });
+
   it('reads around sectors that cannot be read', () => {
     const { rig, expected } = start();
     for (const part of ['/table-', '.log', '/manifest-']) {

@@ -43,6 +43,17 @@ export function readWhole(disk: Disk, path: string): Uint8Array {
   return withFile(disk, path, (file) => readDespiteBadSectors(file, 0, file.size));
 }
 
+/** Whether the file has no bad sector from that offset on. */
+export function isReadableFrom(disk: Disk, path: string, offset: number): boolean {
+  try {
+    withFile(disk, path, (file) => offset < file.size && file.view(offset, file.size - offset));
+    return true;
+  } catch (error) {
+    if (error instanceof DiskError && error.errno === 'EIO') return false;
+    throw error;
+  }
+}
+
 export function sizeOf(disk: Disk, path: string): number {
   return withFile(disk, path, (file) => file.size);
 }

@@ -17,7 +17,7 @@ import {
   segmentPath,
 } from '../../log/segment_header.ts';
 import { SegmentScan } from '../../log/segment_scan.ts';
-import { readDespiteBadSectors, readWhole, withFile } from './read_around.ts';
+import { isReadableFrom, readDespiteBadSectors, readWhole, withFile } from './read_around.ts';
 
 /** An entry that jumps further ahead than this cannot belong to the same log. */
 const GAP_MAX = 1 << 24;
@@ -118,7 +118,7 @@ class Salvage {
     if (header === null) {
       // A last segment that was still being created holds nothing durable. See `recovery.ts`.
       const isDurable = !isLast || (number > 1 && number === first);
-      if (!isDurable && scan.findAttestation(SEGMENT_HEADER_BYTES, 0) === null) return;
+      if (!isDurable && scan.findAttestation(SEGMENT_HEADER_BYTES, 0) === null) return this.#noteEnd(path, 0);
       this.#harmless.push({ path, offset: 0, what: 'the segment header is not intact' });
     }
     const nextHeader = hasNext ? this.#headerOf(number + 1) : null;
@@ -140,9 +140,9 @@ class Salvage {
     while (offset < end) {
       const result = reader.read(offset);
       if (result !== 'intact') {
-        if (isLast && scan.findAttestation(offset, offset) === null) return;
+        if (isLast && scan.findAttestation(offset, offset) === null) return this.#noteEnd(scan.path, offset);
         // Only zeros follow, so this is the end of the records.
-        if (!isEndKnown && lastNonZero(bytes, offset) === offset) return;
+        if (!isEndKnown && lastNonZero(bytes, offset) === offset) return this.#noteEnd(scan.path, offset);
       }
       if (result === 'header') {
         this.#note(scan.path, offset, 'a record of the log is not intact');
@@ -254,6 +254,12 @@ class Salvage {
   /** Records damage. Of several damaged regions with no entry between them, only the first is reported. */
   #note(path: string, offset: number, what: string): void {
     this.#pendingDamage ??= { path, offset, what };
+  }
+
+  /** The records seem to end here. A bad sector looks like a torn tail, but may have held more. */
+  #noteEnd(path: string, offset: number): void {
+    if (!isReadableFrom(this.#disk, path, offset))
+      this.#note(path, offset, 'the end of the log cannot be read');
   }
 
   /** Records the latest damage as harmless. The entries around it are consecutive, so none was lost. */
