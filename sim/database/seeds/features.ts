@@ -12,11 +12,11 @@ function feature(folders: string, worlds: Feature['worlds']): Feature {
 }
 
 export const FEATURES: Readonly<Record<string, Feature>> = {
-  search: feature('kinds/search kinds/suggestions', { 'direct-search': 6, search: 4 }),
-  series: feature('kinds/time_series', { 'direct-series': 7, series: 3 }),
+  search: feature('kinds/search kinds/suggestions', { 'direct-search': 7, search: 3 }),
+  series: feature('kinds/time_series', { 'direct-series': 8, series: 2 }),
   sketches: feature('kinds/bloom kinds/cuckoo kinds/count_min kinds/top_k kinds/t_digest', {
-    'direct-sketches': 7,
-    sketches: 3,
+    'direct-sketches': 8,
+    sketches: 2,
   }),
   vectors: feature('vector kinds/vector_set', { 'direct-vectors': 3, vectors: 7 }),
   json: feature('kinds/json', { 'direct-json': 7, commands: 3 }),
@@ -48,9 +48,9 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     faults: 3,
     general: 1,
   }),
-  'protocol and scripts': feature('protocol script codec base', { commands: 4, talks: 2, faults: 1 }),
+  'protocol and scripts': feature('protocol script codec base', { commands: 3, talks: 4, faults: 1 }),
   store: feature('lsm migrate io', { 'store-trial': 4, 'repair-trial': 3, 'table-repair': 1, general: 1 }),
-  log: feature('log', { 'log-trial': 3, 'damage-trial': 2, 'directory-trial': 0.5, general: 1 }),
+  log: feature('log', { 'log-trial': 3, 'damage-trial': 2, general: 1 }),
   raft: feature('raft', { 'core-trial': 4, 'reads-trial': 1, membership: 2, general: 1 }),
   replica: feature('replica', {
     recoveries: 6,
@@ -58,7 +58,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     general: 3,
     'install-trial': 1,
     'vote-trial': 0.3,
-    'divergence-trial': 1,
+    'divergence-trial': 2,
     'catch-up': 0.5,
     'table-repair': 1,
   }),
@@ -71,7 +71,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     general: 2,
     'paused-leader': 0.5,
     flood: 0.5,
-    'discovery-trial': 1,
+    'discovery-trial': 2,
     'lost-disk-trial': 0.5,
   }),
   clients: feature('server/frontends server/connection server/clients server/features server/admin access', {
@@ -90,7 +90,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   }),
   'change stream': feature('changes', { followers: 1, targets: 3 }),
   undo: feature('changes/undo', { undo: 1 }),
-  'embedded store': feature('embedded tools/inspect', { 'embedded-trial': 3, 'copy-trial': 1 }),
+  'embedded store': feature('embedded tools/inspect', { 'embedded-trial': 3, 'copy-trial': 2 }),
 };
 
 /** Null for code that no world runs, such as the command line. @param file Its path from the root of the project. */

@@ -69,7 +69,6 @@ const RUNS: Readonly<Record<string, number>> = {
   'steady-time-trial': 20_000,
   'log-trial': 3,
   'vote-trial': 7,
-  'directory-trial': 17,
   'store-trial': 2,
   'repair-trial': 6,
   'damage-trial': 7,

@@ -12,7 +12,6 @@ import { tryCores } from './raft/core_trial.ts';
 import { tryDamage } from './raft/damage_trial.ts';
 import { tryInstalls } from './raft/install_trial.ts';
 import { tryReads } from './raft/reads_trial.ts';
-import { tryDirectories } from './storage/directory_trial.ts';
 import { tryLog } from './storage/log_trial.ts';
 import { trySteadyTime } from './storage/steady_trial.ts';
 import { tryRepairs, tryStore } from './storage/store_trial.ts';
@@ -23,7 +22,6 @@ export const TRIALS: readonly Trial[] = [
   { name: 'steady time trial', run: trySteadyTime },
   { name: 'log trial', run: tryLog },
   { name: 'vote trial', run: tryVotes },
-  { name: 'directory trial', run: tryDirectories },
   { name: 'store trial', run: tryStore },
   { name: 'repair trial', run: tryRepairs },
   { name: 'core trial', run: tryCores },

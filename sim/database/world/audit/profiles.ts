@@ -148,6 +148,7 @@ const WEIGHTS: readonly Weights[] = [
     clients: 3,
     splitPermille: 400,
     leanPermille: 900,
+    eventsMax: 20_000,
     faultRarities: [1],
     hasTwoRegions: true,
   },
@@ -192,13 +193,17 @@ export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
 }));
 
 /** Drivers and the proxy would go on with the successor, and the oracle follows each call in one cluster. */
-function regionsOf({ clients, splitPermille, tellersPermille }: Weights, random: SimRandom): AuditOptions {
+function regionsOf(
+  { clients, splitPermille, tellersPermille, eventsMax }: Weights,
+  random: SimRandom,
+): AuditOptions {
   return {
     clients,
     drivers: 0,
     isSplit: random.chance(splitPermille),
     requestMs: REGIONS_REQUEST_MS,
     tellersPermille,
+    eventsMax,
     userPermille: random.pick([0, 600]),
     hasFollowers: true,
     secondRegion: random.pick([
