@@ -118,7 +118,10 @@ class Salvage {
     if (header === null) {
       // A last segment that was still being created holds nothing durable. See `recovery.ts`.
       const isDurable = !isLast || (number > 1 && number === first);
-      if (!isDurable && scan.findAttestation(SEGMENT_HEADER_BYTES, 0) === null) return this.#noteEnd(path, 0);
+      if (!isDurable && scan.findAttestation(SEGMENT_HEADER_BYTES, 0) === null) {
+        this.#noteEnd(path, 0);
+        return;
+      }
       this.#harmless.push({ path, offset: 0, what: 'the segment header is not intact' });
     }
     const nextHeader = hasNext ? this.#headerOf(number + 1) : null;
@@ -139,10 +142,14 @@ class Salvage {
     let offset = SEGMENT_HEADER_BYTES;
     while (offset < end) {
       const result = reader.read(offset);
-      if (result !== 'intact') {
-        if (isLast && scan.findAttestation(offset, offset) === null) return this.#noteEnd(scan.path, offset);
-        // Only zeros follow, so this is the end of the records.
-        if (!isEndKnown && lastNonZero(bytes, offset) === offset) return this.#noteEnd(scan.path, offset);
+      // The records end at a torn tail, or where only zeros follow.
+      const isEnd =
+        result !== 'intact' &&
+        ((isLast && scan.findAttestation(offset, offset) === null) ||
+          (!isEndKnown && lastNonZero(bytes, offset) === offset));
+      if (isEnd) {
+        this.#noteEnd(scan.path, offset);
+        return;
       }
       if (result === 'header') {
         this.#note(scan.path, offset, 'a record of the log is not intact');

@@ -90,7 +90,7 @@ function itemsOf({ seams }: RecoveryMachine, path: string): Item[] {
 function checkSmallFiles(machine: RecoveryMachine, node: Node, random: SimRandom): void {
   const { disk } = machine;
   const fieldsOf = (path: string, type: string): Fields[] =>
-    itemsOf(machine, path).flatMap((item) => (item.type === type ? item.fields : []));
+    itemsOf(machine, path).flatMap((item) => (item.type === type ? [item.fields] : []));
   const current = `${DATA}/tables/CURRENT`;
   const paths = disk.files();
   if (!paths.includes(current)) return;

@@ -46,7 +46,7 @@ function readPages(first: Talk): void {
   for (let turn = 0; ; turn++) {
     if (!Array.isArray(reply) || rowsOf(reply[0]).length > args.number('page'))
       t.fail(`got the page ${reply}`);
-    const [page, cursor] = reply;
+    const [page, cursor] = reply as readonly Reply[];
     rows.push(...rowsOf(page));
     if (cursor === 0) break;
     const other = t.as(`pager@${members[turn % members.length].id}`).aside(DATABASE);
