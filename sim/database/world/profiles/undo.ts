@@ -35,7 +35,9 @@ export const UNDO: Profile = {
     };
   },
   start(world) {
-    const cluster = world.random.fork('undo').chance(500) ? [new ShardedCluster(world, ACCIDENT_KEYS, 0)] : [];
+    const cluster = world.random.fork('undo').chance(500)
+      ? [new ShardedCluster(world, ACCIDENT_KEYS, 0)]
+      : [];
     return allOf(world, [new Accident(world), ...cluster]);
   },
 };

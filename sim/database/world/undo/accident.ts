@@ -167,11 +167,16 @@ export class Accident implements Actor {
 
   get #keysInScope(): string[] {
     const prefixes = this.#prefixes;
-    return ACCIDENT_KEYS.filter((key) => prefixes.length === 0 || prefixes.some((one) => key.startsWith(one)));
+    return ACCIDENT_KEYS.filter(
+      (key) => prefixes.length === 0 || prefixes.some((one) => key.startsWith(one)),
+    );
   }
 
   get #allKeys(): string[] {
-    return [...ACCIDENT_KEYS, ...(this.#model.conflicts === 'copy' ? ACCIDENT_KEYS.map((key) => COPY + key) : [])];
+    return [
+      ...ACCIDENT_KEYS,
+      ...(this.#model.conflicts === 'copy' ? ACCIDENT_KEYS.map((key) => COPY + key) : []),
+    ];
   }
 
   get #addresses() {
@@ -222,7 +227,8 @@ export class Accident implements Actor {
     if (!hasUndoEnded) return;
     sometimes('the keys after an undo are compared with the model');
     // It is refused unless the index is back with its alias.
-    if (hasIndex && this.#prefixes.length === 0 && !this.#hasFlushedAgain) yield* this.#send(['FT.ALIASDEL', ALIAS]);
+    if (hasIndex && this.#prefixes.length === 0 && !this.#hasFlushedAgain)
+      yield* this.#send(['FT.ALIASDEL', ALIAS]);
   }
 
   /** @param before The values of the keys in scope at the window's beginning. */
@@ -238,7 +244,8 @@ export class Accident implements Actor {
     for (const key of keys) {
       const value = model.valueOf(key);
       model.onWritten(key, []);
-      if (before.has(key) && value.length > 0 && (isDrop || model.hasEnd || isOld(key))) model.onLost(key, value);
+      if (before.has(key) && value.length > 0 && (isDrop || model.hasEnd || isOld(key)))
+        model.onLost(key, value);
     }
   }
 
@@ -285,7 +292,11 @@ export class Accident implements Actor {
   *#read(keys: readonly string[], then: readonly string[][] = []): Steps<Value[]> {
     const undoState = this.#hasUndoEnded ? 'ended' : 'may run';
     const commands = [...keys.flatMap(readsOf), ...then];
-    const reply = yield* this.#send(['TXN', 'THEN', ...commands.flatMap((words) => [`${words.length}`, ...words])]);
+    const reply = yield* this.#send([
+      'TXN',
+      'THEN',
+      ...commands.flatMap((words) => [`${words.length}`, ...words]),
+    ]);
     const replies = itemsOf(itemsOf(reply)[1]);
     const found = keys.map((key, at) => valueOfReplies(key, replies.slice(2 * at, 2 * at + 2)));
     for (const [at, key] of keys.entries()) {
@@ -324,7 +335,8 @@ export class Accident implements Actor {
       cluster: 'same',
       gap: 'refuse',
       onEvent: (event) => {
-        if (event.type === 'finding' && event.of === 'key' && event.bucket === BUCKET) found.push(fromUtf8(event.name));
+        if (event.type === 'finding' && event.of === 'key' && event.bucket === BUCKET)
+          found.push(fromUtf8(event.name));
       },
     });
     if (keys.refused + indexes.refused > 0) this.#fail('an undo has refused a key or an index');
@@ -352,6 +364,9 @@ export class Accident implements Actor {
 
   #fail(what: string): void {
     const [window, { conflicts }] = [this.#window, this.#model];
-    this.#world.fail('undo', `with ${JSON.stringify({ ...window, conflicts, prefixes: this.#prefixes })}, ${what}`);
+    this.#world.fail(
+      'undo',
+      `with ${JSON.stringify({ ...window, conflicts, prefixes: this.#prefixes })}, ${what}`,
+    );
   }
 }

@@ -29,7 +29,9 @@ const FAR_MS = 4e12;
 /** Far more than a correction of the clocks moves an expiry. */
 const EXPIRY_STEP_MS = 1e6;
 
-export const ACCIDENT_KEYS = Object.keys(TYPES).flatMap((type) => [...`01${EXPIRING}`].map((digit) => type + digit));
+export const ACCIDENT_KEYS = Object.keys(TYPES).flatMap((type) =>
+  [...`01${EXPIRING}`].map((digit) => type + digit),
+);
 
 export function writesOf(key: string, word: string): string[][] {
   const expiry = ['PEXPIREAT', key, `${FAR_MS + EXPIRY_STEP_MS * numberOf(word)}`];

@@ -54,7 +54,8 @@ export class UndoModel {
   /** Returns what is wrong with a read of the key, or null. @param undo `ended`: one has run to its end. */
   onRead(key: string, found: Value, undo: 'may run' | 'ended'): string | null {
     const [now, due] = [this.valueOf(key), this.hasUndoBegun ? this.#due.get(key) : undefined];
-    const allowed = due === undefined ? [now] : undo === 'ended' && due.isSure ? [due.value] : [now, due.value];
+    const allowed =
+      due === undefined ? [now] : undo === 'ended' && due.isSure ? [due.value] : [now, due.value];
     if (!allowed.some((value) => value.join() === found.join()))
       return `${key} is [${found}], and must be ${allowed.map((value) => `[${value}]`).join(' or ')}`;
     if (found.join() === now.join()) return null;
