@@ -52,6 +52,7 @@ export type {
   Lab,
   LabEnvironment,
   LabFaults,
+  LabNodeSettings,
   LabProcess,
   LabRandom,
   LabSource,

@@ -1,9 +1,9 @@
-/** The EnvelopeDB nodes of a lab, and the driver's connection to them. Both are the production code, with its default timeouts. */
+/** The EnvelopeDB nodes of a lab, and the driver's connection to them. Both are the production code. */
 import type { Cluster } from '../../src/client/driver/cluster.ts';
 import { connect } from '../../src/client/driver/connect.ts';
 import { type Logger, silentLogger } from '../../src/io/logger.ts';
 import { RedisProxy } from '../../src/proxy/proxy.ts';
-import { Node } from '../../src/server/node/node.ts';
+import { Node, type NodeOptions } from '../../src/server/node/node.ts';
 import { simSecrets } from '../env/secrets.ts';
 import { outcomeOfError } from './errors.ts';
 import { hostNames } from './faults/cast.ts';
@@ -12,12 +12,11 @@ import type { ClientContext, LabEnvironment, MachineEnvironment } from './lab.ts
 export const PORT = 9001;
 export const PROXY_PORT = 6379;
 const RECONNECT_MS = 50;
-/** Small files make a run fast, and let it reach flushes. */
-const FILE_BYTES = 256 * 1024;
 
 export interface NodeStart {
   readonly id: number;
   readonly nodes: number;
+  readonly tuning: Partial<NodeOptions>;
   readonly logger: Logger;
   readonly onOpen: (node: Node) => void;
   readonly onFailure: (error: Error) => void;
@@ -25,9 +24,10 @@ export interface NodeStart {
 
 export function startNode(environment: MachineEnvironment, start: NodeStart): void {
   const { disk, clock, network, random } = environment;
-  const { id, nodes, logger, onOpen, onFailure } = start;
+  const { id, nodes, tuning, logger, onOpen, onFailure } = start;
   Node.open(
     {
+      ...tuning,
       id,
       members: hostNames('node', nodes).map((host) => ({ host, port: PORT })),
       directory: '/data',
@@ -37,8 +37,6 @@ export function startNode(environment: MachineEnvironment, start: NodeStart): vo
       random,
       secrets: simSecrets(clock, random),
       logger,
-      log: { segmentBytes: FILE_BYTES },
-      store: { memtableBytes: FILE_BYTES },
       onFailure,
     },
     (outcome) => (outcome.ok ? onOpen(outcome.value) : onFailure(outcome.error)),

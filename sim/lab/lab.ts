@@ -224,6 +224,11 @@ export interface LabFaults {
   readonly syncMsMax?: number;
 }
 
+/** As in a node's configuration file: `'log-bytes': '1MiB'`, `logBytes: '1MiB'` and `log: { bytes: '1MiB' }` say the same. */
+export interface LabNodeSettings {
+  readonly [name: string]: string | number | readonly string[] | LabNodeSettings | undefined;
+}
+
 /** What makes two runs of a seed differ. */
 export type Nondeterminism = 'time' | 'randomness' | 'io';
 
@@ -233,6 +238,8 @@ export interface Lab<Op = unknown> {
   readonly nodes?: number;
   /** The cluster is split into this many before the setup. */
   readonly shards?: number;
+  /** The server's settings, for all nodes, and `notify-keyspace-events`. */
+  readonly settings?: LabNodeSettings;
   /** Node programs by name, each as its entry file or with options. They start after the setup. */
   readonly processes?: Readonly<Record<string, string | URL | LabProcess>>;
   /** Runs `envelopedb proxy` beside each process, on port 6379. */

@@ -5,6 +5,7 @@
 import { toError } from '../../src/base/errors.ts';
 import { expectFields, expectNumber, seedOf } from './expect.ts';
 import type { ClientEnvironment, Lab, LabFaults, MachineEnvironment } from './lab.ts';
+import { NO_SETTINGS } from './node_settings.ts';
 import { drawScenario } from './scenario.ts';
 import { checkFaults } from './settings.ts';
 import { LabWorld } from './world.ts';
@@ -67,6 +68,7 @@ export function runLab(options: LabOptions): LabResult {
     recoveryMs: 0,
     nodes: 0,
     shards: 1,
+    ofNodes: NO_SETTINGS,
     processes: new Map(),
     machines,
     clients,

@@ -3,6 +3,7 @@ import { SHARDS_MAX } from '../../src/server/cluster/shards/shard_settings.ts';
 import { expectFields, expectNumber, HOSTS_MAX, LabError, NUMBER_MAX } from './expect.ts';
 import { OMITTED } from './faults/rates.ts';
 import type { Lab, LabFaults, LabSource, Nondeterminism } from './lab.ts';
+import { type NodeSettings, nodeSettingsOf } from './node_settings.ts';
 import { checkPostgres } from './postgres/settings.ts';
 import { type ProcessSettings, processSettings } from './process_settings.ts';
 
@@ -13,6 +14,7 @@ export interface LabSettings extends Readonly<Record<Numbers, number>> {
   /** Call its functions as its methods, since they may use `this`. */
   readonly lab: Lab;
   readonly faults: LabFaults;
+  readonly ofNodes: NodeSettings;
   /** By host name. */
   readonly processes: ReadonlyMap<string, ProcessSettings>;
 }
@@ -56,6 +58,7 @@ const FUNCTIONS = [
 const FIELDS = [
   ...Object.keys(NUMBERS),
   ...FUNCTIONS,
+  'settings',
   'processes',
   'proxy',
   'postgres',
@@ -63,6 +66,7 @@ const FIELDS = [
   'faults',
   'tolerate',
 ];
+const OF_NODES = ['shards', 'settings'] as const;
 const OF_MACHINES = ['diskDamageEveryMs', 'failedWriteEveryMs', 'lateEveryMs', 'repeatEveryMs'] as const;
 const TOLERABLE: readonly Nondeterminism[] = ['time', 'randomness', 'io'];
 
@@ -91,6 +95,7 @@ export function settingsOf(source: LabSource): LabSettings {
     ...(!lab.perform && !lab.startClient && { clients: 0 }),
     lab,
     faults,
+    ofNodes: nodeSettingsOf(lab),
     processes,
   };
 }
@@ -99,7 +104,8 @@ function problemOf(lab: Lab, processes: number): string | null {
   const { nodes, machines, startMachine, draw, perform, startClient, model, check, tolerate = [] } = lab;
   if (!nodes && !machines && !processes && !lab.postgres)
     return 'a lab needs nodes (of EnvelopeDB) or machines (for your own servers) or processes';
-  if (!nodes && lab.shards !== undefined) return 'shards needs nodes';
+  const ofNodes = OF_NODES.find((name) => lab[name] !== undefined);
+  if (!nodes && ofNodes) return `${ofNodes} needs nodes`;
   if (typeof (lab.proxy ?? false) !== 'boolean') return 'proxy takes true or false';
   if (lab.proxy && (!nodes || !processes)) return 'proxy needs nodes and processes';
   if (!machines !== !startMachine) return 'machines and startMachine go together';

@@ -6,6 +6,7 @@
  */
 
 import { toError } from '../../src/base/errors.ts';
+import { EVENTS_SETTING } from '../../src/kv/changes/event_flags.ts';
 import type { Node } from '../../src/server/node/node.ts';
 import { describeModelOp } from '../check/describe_model_op.ts';
 import { checkModel, type Model, type ModelCall } from '../check/own_model.ts';
@@ -269,8 +270,13 @@ export class LabWorld {
     yield* this.#advance(PATIENCE_MS * US_PER_MS, () => this.#operator !== null);
     // A read waits for the first leader.
     if (this.#scenario.nodes > 0) yield* this.#operate('setup', ({ db }) => db.bucket().get('leader'));
-    const { shards } = this.#settings;
+    const { shards, ofNodes } = this.#settings;
     if (shards > 1) yield* this.#operate('setup', (context) => split(context, shards));
+    const { keyspaceEvents } = ofNodes;
+    if (keyspaceEvents !== null)
+      yield* this.#operate('setup', ({ db }) =>
+        db.command(['CONFIG', 'SET', EVENTS_SETTING, keyspaceEvents]),
+      );
     for (const host of lab.proxy ? others.filter(({ role }) => role === 'process') : [])
       this.hosts.bootBeside(host, (environment) =>
         startProxy(environment, this.#scenario.nodes, (error) => this.#onThrown(host, error)),
@@ -383,6 +389,7 @@ export class LabWorld {
         {
           id: host.number,
           nodes: this.#scenario.nodes,
+          tuning: this.#settings.ofNodes.tuning,
           logger: {
             log: (level, event, fields = {}) => this.#recorder?.onLog(host.lane, level, event, fields),
           },

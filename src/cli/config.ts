@@ -31,8 +31,7 @@ export function configure(
   { values: flags, given }: { readonly values: Values; readonly given: readonly string[] },
   environment: Environment,
 ): Configured {
-  const names = Object.keys(spec.options).filter((name) => !FLAGS_ONLY.includes(name));
-  const switches = names.filter((name) => spec.options[name].type === 'flag');
+  const names = namesOf(spec);
   const values = { ...flags };
   const sources = new Map(given.map((name) => [name, `--${name}`]));
   const set = (name: string, text: string, source: string, label: string): void => {
@@ -43,12 +42,9 @@ export function configure(
     sources.set(name, source);
   };
   const file = givenPath(String(flags.config || (environment[`${PREFIX}CONFIG`] ?? '')));
-  for (const [name, text] of file === '' ? [] : readSettings(file, switches)) {
+  for (const [name, text] of file === '' ? [] : readSettings(file, spec)) {
     if (FLAGS_ONLY.includes(name)) throw new UsageError(`${file}: ${name} can only be given as --${name}`);
-    if (!names.includes(name))
-      throw new UsageError(
-        `${file}: ${spec.name} has no setting '${name}'; did you mean '${nearest(name, names)}'?`,
-      );
+    expectSetting(spec, name, file);
     set(name, text, file, `${file}: ${name}`);
   }
   const warnings: string[] = [];
@@ -62,6 +58,18 @@ export function configure(
       warnings.push(`${variable} is ignored; did you mean ${meant}?`);
   }
   return { values, sources, warnings };
+}
+
+function namesOf({ options }: CommandSpec): string[] {
+  return Object.keys(options).filter((name) => !FLAGS_ONLY.includes(name));
+}
+
+/** @param origin Where the name stands, such as a file. @throws UsageError */
+export function expectSetting(spec: CommandSpec, name: string, origin: string): void {
+  if (!Object.hasOwn(spec.options, name))
+    throw new UsageError(
+      `${origin}: ${spec.name} has no setting '${name}'; did you mean '${nearest(name, namesOf(spec))}'?`,
+    );
 }
 
 function flagValue(label: string, text: string): boolean {
@@ -88,10 +96,14 @@ function nearest(name: string, names: readonly string[]): string {
   );
 }
 
-/** @param switches The settings that may be true or false. */
-function readSettings(file: string, switches: readonly string[]): Map<string, string> {
+/**
+ * The text of each setting in a parsed file, by its flag's name.
+ * @param text The file's own, for its dates.
+ */
+export function settingsIn(parsed: object, spec: CommandSpec, text = ''): Map<string, string> {
+  const switches = namesOf(spec).filter((name) => spec.options[name].type === 'flag');
   const settings = new Map<string, string>();
-  const take = (table: object, prefix: string, text: string): void => {
+  const take = (table: object, prefix: string): void => {
     for (const [key, value] of Object.entries(table)) {
       const name =
         prefix +
@@ -104,17 +116,21 @@ function readSettings(file: string, switches: readonly string[]): Map<string, st
       if (items.every((item) => typeof item === 'string' || typeof item === 'number'))
         settings.set(name, items.join(','));
       else if (value instanceof TomlDate) settings.set(name, dateText(name, value, text));
-      else if (Object.prototype.toString.call(value) === '[object Object]') take(value, `${name}-`, text);
+      else if (Object.prototype.toString.call(value) === '[object Object]') take(value, `${name}-`);
       else if (switches.includes(name)) settings.set(name, String(value));
       else if (FLAGS_ONLY.includes(name)) settings.set(name, '');
       else throw new Error(`${name} must be text, a number, or a list of them`);
     }
   };
+  take(parsed, '');
+  return settings;
+}
+
+function readSettings(file: string, spec: CommandSpec): Map<string, string> {
   try {
     const text = decodeText(readFileSync(file));
     if (text === null) throw new Error('it is not text in UTF-8 or UTF-16');
-    take(parse(text), '', text);
-    return settings;
+    return settingsIn(parse(text), spec, text);
   } catch (error) {
     if (!(error instanceof TomlError)) throw new UsageError(`${file}: ${toError(error).message}`);
     // The message goes on to quote the file, which may be another program's and hold passwords.
