@@ -4,6 +4,8 @@
 import { formatGeneral, LuaError, numberIn, stringIn, type Value, withLongExponent } from '../values.ts';
 
 const ITEM = /%([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?(.?)/gs;
+const INTEGER = /[diuox]/i;
+const UNSIGNED = /[uox]/i;
 const QUOTED: Readonly<Record<string, string>> = { '\r': '\\r', '\0': '\\000' };
 
 export function format(template: string, values: readonly Value[]): string {
@@ -21,9 +23,12 @@ export function format(template: string, values: readonly Value[]): string {
         return `"${stringIn(value).replace(/["\\\n\r\0]/g, (sign) => QUOTED[sign] ?? `\\${sign}`)}"`;
       if (kind === 'c') return pad(String.fromCharCode(numberIn(value) & 0xff));
       const printed = digitsOf(numberIn(value), kind.toLowerCase(), precision);
-      const sign = printed[0] === '-' ? '-' : (/[+ ]/.exec(flags)?.[0] ?? '');
+      const plus = UNSIGNED.test(kind) ? '' : (['+', ' '].find((flag) => flags.includes(flag)) ?? '');
+      const sign = printed[0] === '-' ? '-' : plus;
       const prefix = flags.includes('#') && /x/i.test(kind) ? '0x' : sign;
-      const zeros = flags.includes('0') && !flags.includes('-') ? Number(width) - prefix.length : 0;
+      const hasDigitCount = precision !== undefined && INTEGER.test(kind);
+      const zeros =
+        flags.includes('0') && !flags.includes('-') && !hasDigitCount ? Number(width) - prefix.length : 0;
       const text = prefix + printed.replace(/^-/, '').padStart(zeros, '0');
       return pad(kind === kind.toLowerCase() ? text : text.toUpperCase());
     },

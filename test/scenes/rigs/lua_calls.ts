@@ -9,6 +9,7 @@ export type LuaCall = readonly [expression: string, answer: Answer];
 const FIXED: readonly LuaCall[] = [
   [`string.format('%5s|%-5s|%.2s|%%|%c', 'ab', 'cd', 'efg', 321)`, '   ab|cd   |ef|%|A'],
   [`string.format('%+d|% d|%05d|%-5d|%.3d|%i', 7, 7, -42, 42, -5, 3)`, '+7| 7|-0042|42   |-005|3'],
+  [`string.format('%+x|% o|% +d|%06.3d|%06.1f', 255, 8, 1, 42, 2)`, 'ff|10|+1|   042|0002.0'],
   [`string.format('%#x|%X|%o|%#06x|%x', 255, 255, 8, 10, -1)`, '0xff|FF|10|0x000a|ffffffffffffffff'],
   [`string.format('%.0f|%.0f|%.2f|%.1f|%f|%.0f', 2.5, 3.5, 0.125, 0.26, 3, 4)`, '2|4|0.12|0.3|3.000000|4'],
   [
