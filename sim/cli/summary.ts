@@ -81,13 +81,14 @@ function worldLines(summary: CampaignSummary): string[] {
   return lines;
 }
 
-function timeLines({ times = {}, medianSeconds }: CampaignSummary): string[] {
+function timeLines({ times = {}, medianSeconds, operations }: CampaignSummary): string[] {
   if (medianSeconds === undefined) return [];
   const all = Object.entries(times).sort(([, one], [, other]) => other.seconds - one.seconds);
   const total = all.reduce((sum, [, { seconds }]) => sum + seconds, 0);
   const width = Math.max(...all.map(([name]) => name.length));
   const percent = (share: number): string => `${(100 * share).toFixed(1).padStart(4)} %`;
   return [
+    `  ${(operations / total).toFixed(0)} operations were checked in a second of processor time`,
     `  a seed took ${medianSeconds.toFixed(2)} s of processor time at the median. The shares of that time:`,
     ...all.map(([name, { seeds, seconds }]) => {
       const due = SHARES.get(name);
