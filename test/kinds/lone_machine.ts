@@ -1,11 +1,11 @@
 import { expect, vi } from 'vitest';
+import { asOf } from '../../sim/database/direct/old_requests.ts';
 import { PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { isPoint } from '../../src/kv/operations/operation.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { makeCommand } from '../../src/protocol/command_table.ts';
 import { Rig, TINY } from '../lsm/rig.ts';
-import { asOf } from '../migrate/old_requests.ts';
 import { CONTEXT } from '../protocol/readable.ts';
 
 type Line = string | readonly (string | Uint8Array)[];

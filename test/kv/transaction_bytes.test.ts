@@ -1,12 +1,12 @@
 /** Every replica applies a transaction in one event loop turn, so the bytes of values that it may process are limited. */
 import { describe, expect, it } from 'vitest';
+import { asOf } from '../../sim/database/direct/old_requests.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { encodeWrite } from '../../src/kv/operations/write_codec.ts';
 import type { Guard, Point, PointWrite, Write } from '../../src/kv/requests/request.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { Rig, TINY } from '../lsm/rig.ts';
-import { asOf } from '../migrate/old_requests.ts';
 
 const MIB = 1024 * 1024;
 const bucket = 'default';

@@ -4,7 +4,6 @@
  */
 import { Rights } from '../../../src/access/rights.ts';
 import { applyRules, DEFAULT_USER } from '../../../src/access/user.ts';
-import { ReplyReader } from '../../../src/client/reply_reader.ts';
 import { isAdministration, isPoint, isStep, isWrite } from '../../../src/kv/operations/operation.ts';
 import { inPiecesIfLong } from '../../../src/kv/reads/long_answer.ts';
 import { type Request as Asked, isEvaluated } from '../../../src/kv/requests/request.ts';
@@ -15,6 +14,7 @@ import { ClientParser } from '../../../src/protocol/client_parser.ts';
 import { type AnswerForm, ask, type ClientCommand, formOf } from '../../../src/protocol/command.ts';
 import { type Reply as Answer, codedReply, errorReply, NO_LIST, OK } from '../../../src/protocol/reply.ts';
 import { isShort } from '../../../src/protocol/reply_parts.ts';
+import type { FurtherRows } from '../../../src/protocol/scan_cursor.ts';
 import { type ReplyStyle, styledReply } from '../../../src/protocol/styled_reply.ts';
 import { takeCursors, withCursors } from '../../../src/script/script_cursors.ts';
 import { COMMAND_TABLE } from '../../../src/server/features/command_table.ts';
@@ -22,17 +22,19 @@ import { withSeeds } from '../../../src/server/frontends/conversation/binder.ts'
 import { TransactionQueue } from '../../../src/server/frontends/conversation/transaction_queue.ts';
 import { type LongAnswerRest, LongList } from '../../../src/server/frontends/resp/long_list.ts';
 import { LongReply } from '../../../src/server/frontends/resp/long_reply.ts';
-import { ErrorReply, type Reply, replyOf, textOf } from '../model/reply.ts';
+import { type Received, RespReader } from '../explore/run/resp_reader.ts';
+import { ErrorReply, type Reply, textOf } from '../model/reply.ts';
 import { type Request, sourceOfDigest } from '../model/request.ts';
 import type { Words } from '../model/syntax.ts';
 import { encode } from '../world/audit/wire.ts';
-import { type Host, LIMITS, type Task } from './host.ts';
+import type { Host, Task } from './host.ts';
 import type { Manner } from './steps.ts';
+import { inFormOf } from './upgrade.ts';
 
 /** What became of a request's commands. */
 export interface Outcome {
   /** The first error, or else the reply to the last command. */
-  readonly reply: Reply;
+  readonly received: Received;
   /** Null if the state machine was not asked. */
   readonly result: Result | null;
   readonly isWrite: boolean;
@@ -46,23 +48,32 @@ interface Call {
 
 const RESP2: ReplyStyle = { protocol: 2, usesCodes: false };
 const RESP3: ReplyStyle = { protocol: 3, usesCodes: false };
+const CUT_SHORT: Received = {
+  reply: new ErrorReply('CORRUPTION the reply is cut short'),
+  type: '-',
+  needsResp3: false,
+};
 const ALL_RIGHTS = rightsOf(DEFAULT_USER, ['~*']);
 
 export class Connection {
+  /** Without the rows that the node holds, a cursor runs its aggregation again. */
+  usesHeldRows = true;
   readonly #host: Host;
   readonly #rights = new WeakMap<Words, Rights>();
-  #parser = new ClientParser(LIMITS, COMMAND_TABLE);
-  #queue = new TransactionQueue(LIMITS);
+  #parser: ClientParser;
+  #queue: TransactionQueue;
 
   constructor(host: Host) {
     this.#host = host;
+    this.#parser = new ClientParser(host.limits, COMMAND_TABLE);
+    this.#queue = new TransactionQueue(host.limits);
   }
 
   /** Sends one command as it is. */
   *ask(database: number, words: Words): Task<Reply> {
     const outcome = yield* this.send([words], { database, action: words }, {});
     if (outcome === null) throw new Error(`${words[0]} needs a node`);
-    return outcome.reply;
+    return outcome.received.reply;
   }
 
   /** Returns null if only a node can answer one of the commands. */
@@ -71,7 +82,7 @@ export class Connection {
     if (call === null) return null;
     const style = manner.isResp3 ? RESP3 : RESP2;
     if (!('replyTo' in call))
-      return { reply: yield* this.#write(call, null, style), result: null, isWrite: false };
+      return { received: yield* this.#write(call, null, style), result: null, isWrite: false };
     const [host, asked] = [this.#host, call.request];
     if (isAdministration(asked)) return null;
     const divided = manner.isDivided && isPoint(asked) ? yield* host.divide(asked, manner) : null;
@@ -81,7 +92,7 @@ export class Connection {
       result = takeCursors(asked, yield* host.evaluate(asked, manner), host.cursors);
     else result = yield* isWrite(asked) ? host.write(asked, manner) : host.read(asked);
     return {
-      reply: yield* this.#write(call.replyTo(result), result, style),
+      received: yield* this.#write(call.replyTo(result), result, style),
       result,
       isWrite: isWrite(asked),
     };
@@ -107,8 +118,8 @@ export class Connection {
       taken = this.#take(command, rights, manner);
       if (taken !== null && !('type' in taken && taken.type === 'error')) continue;
       // The model's requests end with their MULTI.
-      if (this.#queue.isOpen) this.#queue = new TransactionQueue(LIMITS);
-      this.#parser = new ClientParser(LIMITS, COMMAND_TABLE);
+      if (this.#queue.isOpen) this.#queue = new TransactionQueue(this.#host.limits);
+      this.#parser = new ClientParser(this.#host.limits, COMMAND_TABLE);
       break;
     }
     return taken;
@@ -119,13 +130,16 @@ export class Connection {
     if (command.verb === 'invalid') return replyToInvalid(command);
     if (rights.check(command, used) !== null) return codedReply('NOPERM', 'denied');
     if (command.verb === 'multi') return queue.open(bucket);
+    const [{ cursors }, { name: user }] = [this.#host, rights.user];
     const replyIn = (form: AnswerForm, result: Result): Answer =>
-      answer(dialect, form, result, (key) => this.#host.cursors.remember(key, rights.user.name));
+      answer(dialect, form, result, (key, rows?: FurtherRows) =>
+        rows === undefined ? cursors.remember(key, user) : cursors.rememberWithRows(key, user, rows),
+      );
     if (
       command.verb === 'unwatch' ||
       (queue.isOpen && (command.verb === 'discard' || command.verb === 'exec'))
     ) {
-      this.#queue = new TransactionQueue(LIMITS);
+      this.#queue = new TransactionQueue(this.#host.limits);
       if (command.verb !== 'exec') return OK;
       const write = queue.requestFor(rights);
       return {
@@ -143,7 +157,10 @@ export class Connection {
         replyTo: (result) =>
           result.type === 'list' ? queue.watch(command.request, result.items) : replyIn('plain', result),
       };
-    const request = this.#bind(command, rights.user.name, manner);
+    const held =
+      command.verb === 'scan-on' && this.usesHeldRows && command.resume?.(cursors.open(command.cursor, user));
+    if (held) return held;
+    const request = this.#bind(command, user, manner);
     if (request === null) return null;
     const form = formOf(command);
     if (!queue.isOpen)
@@ -159,7 +176,7 @@ export class Connection {
     const { cursors } = this.#host;
     switch (command.verb) {
       case 'ask':
-        return withSeeds(command.request, { below: () => seed });
+        return inFormOf(this.#host.peerRevision, withSeeds(command.request, { below: () => seed }));
       case 'eval':
         return withCursors(command.request, user, cursors);
       case 'evalsha':
@@ -178,8 +195,8 @@ export class Connection {
   }
 
   /** Follows `src/server/frontends/resp/responder.ts`, and reads the bytes as a client does. */
-  *#write(answered: Answer, result: Result | null, style: ReplyStyle): Task<Reply> {
-    const reader = new ReplyReader();
+  *#write(answered: Answer, result: Result | null, style: ReplyStyle): Task<Received> {
+    const reader = new RespReader();
     const long = isShort(answered) ? null : new LongReply(answered, style, result);
     reader.push(long?.head() ?? styledReply(answered, style, 'unsafe'));
     const rest: LongAnswerRest | null = result?.type === 'pieces' ? this.#piecesOf(result, style) : long;
@@ -193,10 +210,11 @@ export class Connection {
       else break;
     }
     rest?.close();
-    const reply = reader.next();
-    if (reply === null) return new ErrorReply('CORRUPTION the reply is cut short');
-    if (reader.next() !== null) throw new Error('a command has two replies');
-    return replyOf(reply);
+    const received = reader.next();
+    if (received === null) return CUT_SHORT;
+    if (reader.isMidReply) throw new Error('bytes follow the reply');
+    if (received.needsResp3 && style.protocol === 2) throw new Error('a reply in RESP2 has a type of RESP3');
+    return received;
   }
 
   #piecesOf(result: Extract<Result, { type: 'pieces' }>, { protocol }: ReplyStyle): LongList {

@@ -2,6 +2,7 @@
  * Another database. It gets the values of a direct run by the ways on which they leave or enter a cluster, and must then have the
  * model's: the same parts in a snapshot of the change stream, and the same replies.
  */
+import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { EventBatch } from '../../../src/changes/stream/event_batch.ts';
 import { addEventsOfKey, timeless } from '../../../src/changes/stream/key_events.ts';
 import { finish } from '../../../src/kv/work.ts';
@@ -12,8 +13,10 @@ import {
   unpackRecord,
 } from '../../../src/protocol/export_frames.ts';
 import type { Words as AnyWords } from '../../../src/protocol/kind_exchange.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { DATABASES } from '../model/command.ts';
 import { SMALL_MEMBERS_MAX } from '../model/commands/members.ts';
-import { stringOf } from '../model/commands/payloads.ts';
+import { sealed, stringOf } from '../model/commands/payloads.ts';
 import type { Stream } from '../model/commands/stream_content.ts';
 import { type Draft, nameOf, type Stored, type Type, type Value } from '../model/database.ts';
 import { execute } from '../model/execute.ts';
@@ -24,6 +27,7 @@ import type { Words } from '../model/syntax.ts';
 import { dumpOf } from '../model/table.ts';
 import { differenceOf } from '../world/audit/follower/expected_parts.ts';
 import { RebuiltKeys } from '../world/audit/follower/rebuilt_keys.ts';
+import { problemOfRecords } from '../world/audit/records.ts';
 import type { Task } from './host.ts';
 import type { Route, Setup } from './steps.ts';
 import { Subject } from './subject.ts';
@@ -33,6 +37,9 @@ const ORIGIN = { position: { history: '', shard: null, index: 0 }, timeMs: 0, tr
 const ONLY_PARTS = new Set<Type>(['string', 'stream']);
 const DEFAULT_RETENTION = 100;
 const EXPORT_PARTS = 16;
+const DAMAGED = 'damaged';
+/** A payload ends with a version and a checksum. */
+const [FOOTER_BYTES, CHECKSUM_BYTES] = [10, 8];
 
 export class Copy {
   /** A large hash is copied in the order of its fields' names. As in Redis, it does not regain its order when it shrinks. */
@@ -42,7 +49,11 @@ export class Copy {
   readonly #subject: Subject;
 
   constructor(setup: Setup) {
-    this.#subject = new Subject({ ...setup, store: { ...setup.store, memtableBytes: 1 << 17 } });
+    this.#subject = new Subject({
+      ...setup,
+      peerRevision: PEER_REVISION,
+      store: { ...setup.store, memtableBytes: 1 << 17 },
+    });
   }
 
   /** Moves the time, which must not go back. */
@@ -86,6 +97,30 @@ export class Copy {
         );
       this.checked++;
     }
+  }
+
+  /** Sends a payload that ends too early, and one with another byte. The second may well be valid. @throws Error */
+  tryDamaged(payload: string, random: SimRandom): void {
+    const [body, version] = [payload.slice(0, -FOOTER_BYTES), payload.slice(-FOOTER_BYTES, -CHECKSUM_BYTES)];
+    const at = random.between(1, body.length - 1);
+    const restore = (bytes: string): Reply =>
+      this.#ask(DATABASES[0], ['RESTORE', DAMAGED, '0', sealed(bytes + version)]);
+    if (!(restore(body.slice(0, at)) instanceof ErrorReply) || this.has(DATABASES[0], DAMAGED))
+      throw new Error(`RESTORE takes the first ${at} bytes of ${describe(payload)}`);
+    const byte = random.pick([0, 0xff, body.charCodeAt(at) ^ (1 << random.below(8))]);
+    const reply = restore(body.slice(0, at) + String.fromCharCode(byte) + body.slice(at + 1));
+    const problem = problemOfRecords(this.#subject.host.store);
+    if (problem !== null) throw new Error(`after a damaged payload, ${problem}`);
+    if (this.#ask(DATABASES[0], ['DEL', DAMAGED]) === 1 && reply !== 'OK')
+      throw new Error(`RESTORE makes a key, and answers ${describe(reply)}`);
+    this.checked++;
+  }
+
+  /** The commands that make its own key elsewhere. */
+  commandsFor(stored: Stored, route: Route): readonly AnyWords[] | null {
+    return this.#run(
+      commandsFor(stored, route, (words) => this.#subject.connection.ask(stored.database, words)),
+    );
   }
 
   has(database: number, key: string): boolean {

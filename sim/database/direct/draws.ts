@@ -1,11 +1,14 @@
 /** Draws the setup and the steps of a direct run. Each run has its own rate of each step and manner, which is often 0 (swarm testing). */
+
+import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { sizeNames } from '../../../src/base/sizes.ts';
 import { DEFAULT_JOURNAL_LIMITS } from '../../../src/kv/changes/journal.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { hasTrait, isWords, type Request } from '../model/request.ts';
 import { parse } from '../model/table.ts';
 import type { Referee } from './referee.ts';
-import type { Manner, PlainStep, Route, Setup, Step } from './steps.ts';
+import { ENCODINGS, type Manner, type PlainStep, type Route, type Setup, type Step } from './steps.ts';
+import { OLD_REVISIONS } from './upgrade.ts';
 import type { Workload } from './workloads.ts';
 
 /** The rates that a run chooses from, for each request and in thousandths, and what is drawn then. */
@@ -13,6 +16,8 @@ type Rated<T> = readonly [permilles: readonly number[], draw: (random: SimRandom
 
 /** How often a step is aimed at the request before it. */
 const AIMED_PERMILLE = 150;
+const UPGRADE_PERMILLE = 150;
+const CURSOR_PERMILLE = 250;
 
 const plain =
   (...steps: PlainStep[]) =>
@@ -36,7 +41,9 @@ const STEPS: readonly Rated<Step[]>[] = [
   [[0, 20, 100], (random) => [{ is: 'feed', limit: random.pick([1, 3, 100, 100]) }]],
   [[0, 30], plain('checked read')],
   [[0, 10], (random) => [{ is: 'scan all', count: random.pick([1, 2, 7, 50]) }]],
-  [[0, 10, 40], (random) => [{ is: 'copy', by: random.pick<Route>(['DUMP', 'EXPORT', random.below(40)]) }]],
+  [[0, 10, 40], (random) => [{ is: 'copy', by: drawRoute(random) }]],
+  [[0, 0, 15], (random) => [{ is: 'import', by: drawRoute(random), seed: random.below(1_000_000) }]],
+  [[5, 20], plain('upgrade')],
   [[5], plain('new session')],
   [[20, 150], (random) => [{ is: 'repeat', back: random.below(4) }]],
 ];
@@ -59,6 +66,7 @@ export function drawSetup(random: SimRandom): Setup {
   const [sizes, tinyPermille] = [random.fork('sizes'), random.pick([0, 300, 600, 900, 900])];
   return {
     seed: random.seed,
+    peerRevision: random.chance(UPGRADE_PERMILLE) ? random.pick(OLD_REVISIONS) : PEER_REVISION,
     tinySizes: sizeNames().filter(() => sizes.chance(tinyPermille)),
     store: {
       memtableBytes: 1 << random.pick([10, 12, 14, 14, 17, 17]),
@@ -97,6 +105,10 @@ export function* drawSteps(random: SimRandom, workload: Workload, referee: Refer
   yield { is: 'new session' };
   for (;;) {
     for (const request of workload(referee.watched.length > 0)) {
+      if (takesCursor(request) && random.chance(CURSOR_PERMILLE)) {
+        yield { is: 'cursor', request, rows: random.pick([1, 2, 5]), holdsRows: random.chance(500) };
+        continue;
+      }
       const step = stepOf(request);
       yield step;
       if (step.staysOpen !== undefined && random.chance(AIMED_PERMILLE)) yield { is: 'read all' };
@@ -104,6 +116,20 @@ export function* drawSteps(random: SimRandom, workload: Workload, referee: Refer
     }
     for (const [permille, draw] of steps) if (random.chance(permille)) yield* draw(random);
   }
+}
+
+function drawRoute(random: SimRandom): Route {
+  return random.pick<Route>(['DUMP', 'EXPORT', random.below(ENCODINGS)]);
+}
+
+function takesCursor({ action, level, rules }: Request): boolean {
+  return (
+    isWords(action) &&
+    action[0] === 'FT.AGGREGATE' &&
+    !action.includes('WITHCOUNT') &&
+    level === undefined &&
+    !rules
+  );
 }
 
 /** A flush, or a change of an index, leaves work for later entries. */
@@ -121,5 +147,7 @@ function drawRestart(random: SimRandom): Step[] {
 }
 
 function withRates<T>(all: readonly Rated<T>[], random: SimRandom): [number, Rated<T>[1]][] {
-  return all.map(([permilles, draw]) => [random.pick(permilles), draw]);
+  return all
+    .map(([permilles, draw]): [number, Rated<T>[1]] => [random.pick(permilles), draw])
+    .filter(([permille]) => permille > 0);
 }

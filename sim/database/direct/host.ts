@@ -4,7 +4,7 @@
  *
  * Whatever may pause is a `Task`, so that the run can put other steps between its slices.
  */
-import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
+import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { slotOf } from '../../../src/codec/slots.ts';
 import { VectorIndexes } from '../../../src/kinds/vector_set/indexes.ts';
 import type { EntryToApply, ForkWrites } from '../../../src/kv/adopt.ts';
@@ -39,10 +39,12 @@ import { withoutStaging } from '../../../src/server/cluster/transactions/locked_
 import { divide } from '../../../src/server/cluster/transactions/transaction_plan.ts';
 import { COMMAND_TABLE } from '../../../src/server/features/command_table.ts';
 import { CursorTable } from '../../../src/server/features/cursors/cursor_table.ts';
+import { HeldRows } from '../../../src/server/features/cursors/held_rows.ts';
 import { SimRandom } from '../../env/random.ts';
 import type { StoreMachine } from '../trials/storage/store_machine.ts';
 import { FailingReads, InjectedFailure } from './failing_reads.ts';
 import type { Manner, Setup } from './steps.ts';
+import { entryOf } from './upgrade.ts';
 
 /** It yields after a `slice` of work, to let another write end first, or until the machine's events have made a condition true. */
 export type Task<T = void> = Generator<'slice' | 'after the open write' | (() => boolean), T, void>;
@@ -53,11 +55,12 @@ export interface Group {
   readonly log: Uint8Array[];
   /** The leader's clock. */
   readonly wallMs: number;
+  /** The one that all members have. */
+  readonly peerRevision: number;
   /** Called when a new entry is applied. */
   onEntry(): void;
 }
 
-export const LIMITS = { ...DEFAULT_LIMITS, commonRevision: () => PEER_REVISION };
 const DIRECTORY = '/store';
 const EMPTY = new Uint8Array(0);
 const RESIDENT_BYTES = 1 << 20;
@@ -72,6 +75,11 @@ export class Host {
   readonly digest: StateDigest;
   readonly answers: OpenAnswers;
   readonly cursors: CursorTable;
+  /** For parsers. */
+  readonly limits = {
+    ...DEFAULT_LIMITS,
+    commonRevision: () => Math.max(OLDEST_PEER_REVISION, this.peerRevision),
+  };
   /** An entry or a script has begun, and not ended. */
   isWriting = false;
   readonly #group: Group;
@@ -119,13 +127,20 @@ export class Host {
     this.#writeAnswers = new WriteAnswers({ stateMachine, openAnswers, refusal });
     const time = { tick: (done: Done) => void this.#awaitingTick.push(done), nowMs: () => group.wallMs };
     this.#batches = new ReadBatches({ stateMachine, openAnswers, clock, time, refusal });
-    this.cursors = new CursorTable(random);
+    this.cursors = new CursorTable(
+      random,
+      new HeldRows(clock, { count: () => {}, bytesMax: 2 ** 30, isTight: false }, { revision: 0 }),
+    );
     this.#interpret = luaInterpreter({
       commands: COMMAND_TABLE,
-      limits: LIMITS,
+      limits: this.limits,
       cursors: () => this.cursors,
       drawSeed: () => 0,
     });
+  }
+
+  get peerRevision(): number {
+    return this.#group.peerRevision;
   }
 
   /** Applies the entries that the tables do not cover. */
@@ -244,9 +259,14 @@ export class Host {
 
   *#append(write: Write, manner: Manner, executed?: ForkWrites): Task<Result> {
     const payload = encodeWrite(write, this.#group.wallMs);
-    const index = this.#group.log.push(payload.slice());
+    const logged = entryOf(this.peerRevision, payload);
+    const index = this.#group.log.push(logged.slice());
     const own = { ...withTimeOf(payload, write), ...(executed && { executed }) };
-    const result = yield* this.#apply(index, own, manner);
+    const result = yield* this.#apply(
+      index,
+      own,
+      logged === payload ? manner : { ...manner, isDecoded: true },
+    );
     if (result === null) throw new Error(`entry ${index} has no result`);
     this.#group.onEntry();
     return this.#writeAnswers.open(result);

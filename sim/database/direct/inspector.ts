@@ -4,12 +4,15 @@ import { keysIn } from '../../../src/kv/records/collections.ts';
 import { bucketRange } from '../../../src/kv/records/key_space.ts';
 import { countOf, itemsOf } from '../../../src/kv/requests/division.ts';
 import type { PointRead } from '../../../src/kv/requests/request.ts';
+import { SimRandom } from '../../env/random.ts';
 import { DATABASES } from '../model/command.ts';
 import { searchOf } from '../model/commands/documents.ts';
 import { membersOf } from '../model/commands/members.ts';
 import { readsOfIndex } from '../model/commands/search.ts';
 import { withoutLinks } from '../model/commands/series_rules.ts';
 import { CATALOGUE, Database, nameOf, type Stored } from '../model/database.ts';
+import { drawOddWrites } from '../model/edges.ts';
+import { execute } from '../model/execute.ts';
 import { bytesOf, describe, groupsOf, type Reply } from '../model/reply.ts';
 import type { Words } from '../model/syntax.ts';
 import { dumpOf } from '../model/table.ts';
@@ -19,13 +22,14 @@ import type { Task } from './host.ts';
 import { askOf, replyTo } from './plain_requests.ts';
 import type { Referee } from './referee.ts';
 import type { State } from './state.ts';
-import type { Route, Setup } from './steps.ts';
+import { ENCODINGS, type Route, type Setup } from './steps.ts';
 import type { Subject } from './subject.ts';
 
 /** The most ticks that a sweep may need, in addition to one for each full batch of expired keys. */
 const SWEEP_TICKS_MAX = 20;
 const PAGES_MAX = 5000;
 const COPIED_KEYS = 3;
+const ODD_KEY = 'odd';
 /** The verb that scans each type, and how many items a member has in its pages. */
 const SCANS: Readonly<Record<string, readonly [string, number]>> = {
   hash: ['HSCAN', 2],
@@ -111,8 +115,28 @@ export class Inspector {
       const checked = copy.checked;
       copy.apply(database, [['DEL', key], ...commands]);
       copy.compare(withoutLinks(stored), this.#referee.latest());
+      if (route !== 'EXPORT') copy.tryDamaged(`${commands[0][3]}`, new SimRandom(`${stored.revision}`));
       this.#referee.checked += copy.checked - checked;
     }
+  }
+
+  /** Makes an odd value in the other database, from an encoding of Redis if the model has one, and then from what that database gives out by the route. */
+  import(route: Route, random: SimRandom): void {
+    const [database, draft] = [DATABASES[0], this.#referee.latest()];
+    const writes = drawOddWrites(ODD_KEY, random);
+    for (const action of writes) execute({ database, action }, draft, 'one');
+    const stored = draft.find(nameOf(database, ODD_KEY));
+    if (stored === undefined) throw new Error('the model makes no odd value');
+    this.#copy ??= new Copy(this.#setup);
+    const [copy, { checked }] = [this.#copy, this.#copy];
+    copy.passTo(draft.moment.nowMs(''));
+    for (const by of [random.below(ENCODINGS), route]) {
+      const commands = copy.commandsFor(stored, by) ?? writes;
+      copy.apply(database, [['DEL', ODD_KEY], ...commands]);
+      copy.compare(stored, draft);
+      if (commands[0][0] === 'RESTORE') copy.tryDamaged(`${commands[0][3]}`, random);
+    }
+    this.#referee.checked += copy.checked - checked;
   }
 
   readChecked(): void {

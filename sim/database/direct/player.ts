@@ -1,10 +1,12 @@
 /** Plays the steps of a direct run, and makes the checks of its end. */
+import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { setRareProbe } from '../../../src/base/rare.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { parseFlags } from '../../../src/kv/changes/event_flags.ts';
 import { keysIn } from '../../../src/kv/records/collections.ts';
 import { sessionRange } from '../../../src/kv/records/key_space.ts';
 import type { Write } from '../../../src/kv/requests/request.ts';
+import { SimRandom } from '../../env/random.ts';
 import type { Mark } from '../trials/trial.ts';
 import { EventCheck } from './event_check.ts';
 import { FeedCopy } from './feed_copy.ts';
@@ -21,7 +23,15 @@ const IDLE_MS = 1_000_000_000;
 const LAST_WAIT_MS = 2_000_000;
 const EMPTY = new Uint8Array(0);
 /** These steps wait for the open request. */
-const ALONE: ReadonlySet<Step['is']> = new Set(['new leader', 'checked read', 'sweep', 'scan all', 'copy']);
+const ALONE: ReadonlySet<Step['is']> = new Set([
+  'new leader',
+  'checked read',
+  'sweep',
+  'scan all',
+  'copy',
+  'cursor',
+  'upgrade',
+]);
 
 export class Player {
   readonly referee: Referee;
@@ -77,6 +87,7 @@ export class Player {
     const { log, host, computer } = this.#subject;
     this.#subject.finishOpen();
     for (const { id } of this.referee.sessions) this.#append({ type: 'session-close', session: id });
+    this.#play({ is: 'upgrade' });
     this.#play({ is: 'read all' });
     this.#play({ is: 'sweep' });
     this.#play({ is: 'feed', limit: 1000 });
@@ -152,6 +163,23 @@ export class Player {
         break;
       case 'copy':
         subject.run(inspector.copy(step.by));
+        break;
+      case 'import':
+        computer.guarded(() => inspector.import(step.by, new SimRandom(`${step.seed}`)));
+        break;
+      case 'cursor':
+        subject.connection.usesHeldRows = step.holdsRows;
+        subject.run(referee.readPages(step.request, step.rows));
+        break;
+      case 'upgrade':
+        if (subject.peerRevision === PEER_REVISION) break;
+        subject.peerRevision = PEER_REVISION;
+        // As `src/replica/group_time.ts` does.
+        this.#append({
+          type: 'tick',
+          ...(host.machine.hasOldForms && { migrates: true }),
+          indexedJson: 'documents',
+        });
         break;
       case 'checked read':
         computer.guarded(() => inspector.readChecked());

@@ -4,10 +4,19 @@
  * A write has one right answer. A read must show a state between its beginning and its end, and may show a key as expired only once an
  * entry has carried that time.
  */
+import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { SimRandom } from '../../env/random.ts';
 import { type Draft, nameOf, type Stored } from '../model/database.ts';
 import { DENIED, execute, isAllowed } from '../model/execute.ts';
-import { describe, ErrorReply, type Expected, matches, Refusal, type Reply } from '../model/reply.ts';
+import {
+  describe,
+  ErrorReply,
+  type Expected,
+  matches,
+  Refusal,
+  type Reply,
+  UNREPORTED,
+} from '../model/reply.ts';
 import {
   asResp2,
   describeRequest,
@@ -25,13 +34,17 @@ import { stringsIn } from '../world/oracle/commit_order.ts';
 import type { Outcome } from './connection.ts';
 import type { EventCheck } from './event_check.ts';
 import type { Task } from './host.ts';
+import { checkType } from './reply_types.ts';
 import { State } from './state.ts';
 import type { Manner } from './steps.ts';
 import { PLAIN, type Subject } from './subject.ts';
+import { isLeftOut } from './upgrade.ts';
 
 /** A session keeps the answers of this many writes. */
 const SESSION_WINDOW = 64;
 const DAMAGE = /injected read failure|the reply is cut short|deleted, but how many/;
+/** A malformed command names keys and indexes that are missing, but must be refused for its form. */
+const MISSING = /no such (index|key)|unknown index|index not found|(key|alias) does(n't| not) exist/i;
 
 interface Session {
   readonly id: number;
@@ -49,17 +62,19 @@ interface Watched {
 export class Referee {
   /** How many commands' replies were compared with the model. */
   checked = 0;
-  state = new State(new Map(), 0, 0);
+  state: State;
   watched: Watched[] = [];
   readonly sessions: Session[] = [];
   /** By `nameOf`: the keys that writes have named since they were last read back. */
   readonly unread = new Map<string, Pick<Stored, 'database' | 'key'>>();
   readonly #subject: Subject;
   readonly #events: EventCheck | null;
+  #wasIndexing = false;
 
   constructor(subject: Subject, events: EventCheck | null) {
     this.#subject = subject;
     this.#events = events;
+    this.state = new State(new Map(), 0, 0, this.#indexes());
   }
 
   /** A draft on the model as the next write will find it. */
@@ -67,10 +82,11 @@ export class Referee {
 
   onEntry(): void {
     const { records, nowMs, revision } = this.state;
-    this.#enter(new State(records, Math.max(nowMs, this.#subject.wallMs), revision + 1));
+    this.#enter(new State(records, Math.max(nowMs, this.#subject.wallMs), revision + 1, this.#indexes()));
   }
 
   send(request: Request, manner = PLAIN): void {
+    if (isLeftOut(request.action, this.#subject, this.state)) return;
     // The next MULTI must find the watches.
     const own = 'watch' in request.action ? { ...manner, staysOpen: undefined } : manner;
     this.#subject.run(this.#exchange(request, manner), own);
@@ -83,6 +99,34 @@ export class Referee {
     const write = session?.writes.at(-1 - back);
     if (session !== undefined && write !== undefined && this.watched.length === 0)
       this.#subject.run(this.#sendAgain(session, write));
+  }
+
+  /** Reads an aggregation page by page, while nothing changes. */
+  *readPages(request: Request, rows: number): Task {
+    const [{ connection, wallMs }, { database, action }] = [this.#subject, request];
+    if (!isWords(action) || isLeftOut(action, this.#subject, this.state)) return;
+    const start = this.state;
+    let page = yield* connection.ask(database, [...action, 'WITHCURSOR', 'COUNT', `${rows}`]);
+    const all: Reply[] = [UNREPORTED];
+    while (Array.isArray(page)) {
+      const [[, ...lines], cursor] = page;
+      if (lines.length > rows || (lines.length < rows && cursor !== 0))
+        throw new Error(`a page for ${rows} rows has ${lines.length}`);
+      all.push(...lines);
+      if (cursor === 0) break;
+      page = yield* connection.ask(database, ['FT.CURSOR', 'READ', action[1], `${cursor}`]);
+    }
+    this.#explain(request, Array.isArray(page) ? all : page, start, wallMs);
+  }
+
+  /** A search in an entry may meet the backlog that the entry ends. */
+  #indexes(): State['indexes'] {
+    const [{ host, peerRevision }, wasIndexing] = [this.#subject, this.#wasIndexing];
+    this.#wasIndexing = host.machine.isIndexing;
+    return {
+      isIndexed: !wasIndexing && !this.#wasIndexing,
+      findsStrings: peerRevision < PeerRevision.OnlyDocuments,
+    };
   }
 
   #enter(state: State): void {
@@ -104,9 +148,13 @@ export class Referee {
       manner,
     );
     if (outcome === null) return;
-    const reply = manner.isResp3 ? asResp2(action, outcome.reply) : outcome.reply;
+    const { received } = outcome;
+    const reply = manner.isResp3 ? asResp2(action, received.reply) : received.reply;
+    if (isWords(action) && !request.isText) checkType(action, received, manner.isResp3 ? 3 : 2);
     const isDamaged =
       this.#subject.host.reads.failures > failures && reply instanceof ErrorReply && DAMAGE.test(reply.text);
+    if ('inert' in action && reply instanceof ErrorReply && MISSING.test(reply.text))
+      throw wrongAnswer(request, reply, new Refusal('its mistake'));
     if (rules && !isAllowed(action, Rights.of(rules))) return this.#compare(request, reply, DENIED);
     if ('multi' in action && this.#isAborted(watched, reply)) return;
     if (outcome.isWrite) {
@@ -141,10 +189,10 @@ export class Referee {
 
   #commit(request: Request, draft: Draft, start: State): void {
     const { database, action } = request;
-    const { nowMs, revision } = this.state;
+    const { nowMs, revision, indexes } = this.state;
     if (draft.changes.size > 0) {
       if (revision === start.revision) throw new Error(`${describeRequest(request)} has no entry`);
-      this.#enter(new State(draft.records(), nowMs, revision));
+      this.#enter(new State(draft.records(), nowMs, revision, indexes));
     }
     for (const key of keysIn(action)) this.unread.set(nameOf(database, key), { database, key });
     for (const [name, stored = draft.base.get(name)] of draft.changes)
@@ -195,7 +243,7 @@ export class Referee {
       PLAIN,
     );
     const isKept = session.writes.every((later) => number > later.number - SESSION_WINDOW);
-    this.#compare(request, outcome?.reply ?? null, isKept ? answer : new Refusal('is too old'));
+    this.#compare(request, outcome?.received.reply ?? null, isKept ? answer : new Refusal('is too old'));
   }
 }
 

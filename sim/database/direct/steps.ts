@@ -10,6 +10,8 @@ import { describeRequest, type Request } from '../model/request.ts';
 export interface Setup {
   /** Decides how long syncs take, and what a power loss leaves. */
   readonly seed: string;
+  /** The one before the step `upgrade`. */
+  readonly peerRevision: number;
   readonly tinySizes: readonly string[];
   readonly store: Partial<StoreOptions>;
   readonly journal: JournalLimits;
@@ -56,13 +58,22 @@ export type Step =
   | { readonly is: 'feed'; readonly limit: number }
   | { readonly is: 'scan all'; readonly count: number }
   | { readonly is: 'copy'; readonly by: Route }
+  /** Takes a value of odd words, which the seed draws, to another database. */
+  | { readonly is: 'import'; readonly by: Route; readonly seed: number }
+  /** Reads an aggregation through a cursor, with so many rows in a page. */
+  | { readonly is: 'cursor'; readonly request: Request; readonly rows: number; readonly holdsRows: boolean }
   | { readonly is: PlainStep };
 
 /** How keys get into another database. A number chooses among the encodings of Redis, in which the model writes them. */
 export type Route = 'DUMP' | 'EXPORT' | number;
 
+/** A route's number is below this. */
+export const ENCODINGS = 40;
+
 export type PlainStep =
   | 'new session'
+  /** All members have this release from now on. */
+  | 'upgrade'
   | 'tick'
   | 'merge indexes'
   | 'prune'

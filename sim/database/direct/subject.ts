@@ -19,6 +19,7 @@ export class Subject implements Group {
   readonly log: Uint8Array[] = [];
   readonly computer: StoreMachine;
   wallMs = START_MS;
+  peerRevision: number;
   onEntry: () => void = () => {};
   host: Host;
   connection: Connection;
@@ -31,6 +32,7 @@ export class Subject implements Group {
 
   constructor(setup: Setup) {
     this.#setup = setup;
+    this.peerRevision = setup.peerRevision;
     this.computer = new StoreMachine(new SimRandom(setup.seed));
     this.host = new Host(this.computer, setup, this);
     this.connection = new Connection(this.host);

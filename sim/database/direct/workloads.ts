@@ -3,6 +3,7 @@ import type { SimRandom } from '../../env/random.ts';
 import { DATABASES } from '../model/command.ts';
 import type { Draft } from '../model/database.ts';
 import { Generator } from '../model/generator.ts';
+import { drawProgram } from '../model/lua_programs.ts';
 import { drawMistake, withLongKey } from '../model/mistakes.ts';
 import { isWords, type Request } from '../model/request.ts';
 import type { Words } from '../model/syntax.ts';
@@ -15,7 +16,7 @@ export type MakeWorkload = (random: SimRandom, latest: () => Draft) => Workload;
 
 const WITH_KEYS = FAMILIES.filter(({ type }) => type !== null);
 const OTHER_FAMILY_PERMILLE = 300;
-const MISTAKE_PERMILLE = 20;
+const MISTAKE_PERMILLE = 40;
 const TTL_MS_MAX = 60;
 const LONG_VALUE_BYTES = 2000;
 
@@ -30,7 +31,9 @@ export function commandsOf(names: readonly string[]): MakeWorkload {
     const generator = new Generator({ random, latest, chosen, focus: chosen[0], without: ['publishes'] });
     const [rules, userPermille] = [generator.user(), random.pick([0, 0, 0, 300])];
     const sessionPermille = random.pick([0, 0, 500]);
+    const [readsPermille, programPermille] = [random.pick([0, 300, 600]), random.pick([0, 0, 0, 60])];
     return (isWatching) => {
+      if (random.chance(programPermille)) return [{ database: DATABASES[0], action: drawProgram(random) }];
       const request = generator.request(
         random.chance(sessionPermille) ? 'session' : 'connection',
         isWatching && random.chance(300),
@@ -38,9 +41,13 @@ export function commandsOf(names: readonly string[]): MakeWorkload {
       );
       const { database, action } = request;
       if ('watch' in action) return [{ database, action }];
-      if (!random.chance(MISTAKE_PERMILLE)) return [request, ...generator.inspection()];
+      if (!random.chance(MISTAKE_PERMILLE)) {
+        const reads = random.chance(readsPermille) ? generator.focusedReads() : [];
+        return [request, ...generator.inspection(), ...reads];
+      }
       const mistake =
-        (isWords(action) && random.chance(300) && withLongKey(action, random)) || drawMistake(random);
+        (isWords(action) && random.chance(300) && withLongKey(action, random)) ||
+        drawMistake(random, chosen[0].name);
       return [{ database, action: { inert: [mistake], answer: null } }];
     };
   };

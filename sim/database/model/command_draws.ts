@@ -9,7 +9,7 @@ import { bytesOf } from './commands/sort.ts';
 import { Database, type Draft, type Stored } from './database.ts';
 import { execute, isAllowed } from './execute.ts';
 import { Episodes, hasAny, type Mix, TAG } from './mix.ts';
-import { type Expected, Refusal, shapeOf, UNPARSABLE } from './reply.ts';
+import { type Expected, OPAQUE, Refusal, shapeOf, UNPARSABLE } from './reply.ts';
 import { keysIn } from './request.ts';
 import { Rights } from './rights.ts';
 import { KEY_SLOTS, type WordSource, type Words } from './syntax.ts';
@@ -216,7 +216,8 @@ export class CommandDraws implements Draws, WordSource {
       const candidate = this.#candidate(row);
       const shape = shapeOf(candidate.answer);
       const count = counts.get(shape) ?? 0;
-      const isUsual = counts.size === 1 || (count > 0 && count > Math.min(...counts.values()));
+      const isUsual =
+        shape !== OPAQUE && (counts.size === 1 || (count > 0 && count > Math.min(...counts.values())));
       if ((isUsual || candidate.isWasted || candidate.answer instanceof Refusal) && left > 1) continue;
       counts.set(shape, count + 1);
       return candidate;

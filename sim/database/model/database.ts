@@ -103,6 +103,8 @@ export class Draft {
   isNested = false;
   /** Searches find strings that hold JSON too, as in the last release. */
   findsStrings = false;
+  /** No search index still has to read its keys again. False if that is unknown. */
+  isIndexed = false;
   /** Undefined: deleted. */
   changes = new Map<string, Stored | undefined>();
   /** Those of the request's user. */

@@ -56,7 +56,7 @@ function run(action: Action, db: Database): Expected {
 function runAll(steps: readonly Action[], db: Database): Expected[] {
   return steps.map((step, at) => {
     const answer = db.draft.attempt(() => run(step, db));
-    if (answer instanceof Refusal) throw new Refusal(`command ${at + 1} ${ABORTED}`);
+    if (answer instanceof Refusal) throw new Refusal(`command ${at + 1} ${ABORTED}`, answer.phrase);
     return answer;
   });
 }

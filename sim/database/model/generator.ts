@@ -62,6 +62,7 @@ const UNBANNED = /^(SELECT|LIST|DROP)$/;
 const LONG_TTL_MS = '1000000';
 const ANY_READ_PERMILLE = 300;
 const FIRST_INDEX_PERMILLE = 200;
+const ALTER_PERMILLE = 40;
 const DOCUMENT_PERMILLE = 400;
 const WAKER_ATTEMPTS = 10;
 const DELETING_PERMILLE = 150;
@@ -71,6 +72,10 @@ const PUBLISH = parse(['PUBLISH', 'news', 'message']).row;
 const BULK =
   /^\(?(HSET|HDEL|SADD|SREM|ZADD|ZREM|[LR]PUSH|[LR]POP|XADD|XDEL|VADD|VREM|GEOADD|TS\.ADD|FT\.SUG(ADD|DEL))\b/;
 const BULK_COMMANDS_MAX = 80;
+/** A read is drawn once more for each so many words of its syntax. */
+const WORDS_PER_READ = 4;
+/** `focusedReads` gives up to this share of its rows. */
+const READS_SHARE = 1 / 3;
 
 export class Generator {
   readonly #mix: Mix;
@@ -82,8 +87,11 @@ export class Generator {
   readonly #forms: Form[];
   readonly #bulkRows: readonly Row[];
   readonly #indexRows: readonly Row[];
+  readonly #alterRows: readonly Row[];
   readonly #searchRows: readonly Row[];
   readonly #documentRows: readonly Row[];
+  /** The reads of the family in focus. Each appears more often the more options it has. */
+  readonly #focusedReads: readonly Row[];
   readonly #notYetNested: readonly Trait[];
   readonly #secondDatabasePermille: number;
   readonly #levelPermille: number;
@@ -119,11 +127,21 @@ export class Generator {
     this.#bulkRows = [...new Set(mix.rows)].filter(
       (row) => BULK.test(row.syntax) && row.family !== SEARCH && !hasAny(row, ['rare']),
     );
-    this.#indexRows = mix.rows.filter(({ syntax }) => syntax.startsWith('FT.CREATE'));
+    const types = random.pick([['HASH'], ['JSON'], ['HASH', 'JSON']]);
+    // An index has more documents if all are of its type.
+    const isOfType = ({ syntax }: Row): boolean =>
+      types.some((type) => syntax.includes('JSON') === (type === 'JSON'));
+    this.#indexRows = mix.rows.filter((row) => row.syntax.startsWith('FT.CREATE') && isOfType(row));
+    this.#alterRows = mix.rows.filter((row) => row.family === focus && row.syntax.startsWith('FT.ALTER'));
     this.#searchRows = [...new Set(mix.rows)].filter(({ syntax }) =>
       /^FT\.(SEARCH|AGGREGATE|HYBRID)/.test(syntax),
     );
-    this.#documentRows = [...new Set(mix.rows)].filter(({ syntax }) => DOCUMENT_WRITES.includes(syntax));
+    this.#documentRows = [...new Set(mix.rows)].filter(
+      (row) => DOCUMENT_WRITES.includes(row.syntax) && isOfType(row),
+    );
+    this.#focusedReads = TABLE.filter(
+      (row) => row.family === focus && row.access === 'read' && !hasAny(row, [...without, 'blocks']),
+    ).flatMap((row) => Array<Row>(Math.ceil(row.grammar.literals.size / WORDS_PER_READ)).fill(row));
     this.#notYetNested = without.includes('newest') ? ['newly-nested'] : [];
     this.#secondDatabasePermille = random.pick([0, 30, 300]);
     this.#levelPermille = random.pick([0, 100, 500]);
@@ -179,6 +197,7 @@ export class Generator {
     const action =
       this.#bulk(way) ??
       this.#firstIndex() ??
+      this.#addedField() ??
       this.#missingDocument() ??
       this.#action(isPossible ? drawn : isWatching ? 'multi' : 'command', way);
     const request = { database, action, ...(rules && { rules }), ...this.#mannerOf(action, way, isWatching) };
@@ -230,6 +249,23 @@ export class Generator {
     return requests.flatMap((one) =>
       Rights.of(rules).mayUse(one.database) ? { ...one, ...(rules && { rules }) } : [],
     );
+  }
+
+  /**
+   * Reads of all sorts by the family in focus, if the last request leaves it something to read. It takes many writes to reach a state,
+   * and a read of that state is cheap.
+   */
+  focusedReads(): Request[] {
+    const [{ random, db }, { focus, keys }] = [this.#draws, this.#mix];
+    const live = ((focus && keys.get(focus)) ?? []).filter((key) => db.find(key));
+    const isEmpty = focus === SEARCH ? live.length < 3 || indexesIn(db).length === 0 : live.length === 0;
+    if (isEmpty || db.draft.changes.size === 0) return [];
+    const terms = { database: db.number, rows: this.#focusedReads };
+    const draws = new CommandDraws(this.#series.clients, db.draft, terms);
+    return Array.from({ length: random.between(1, Math.ceil(READS_SHARE * terms.rows.length)) }, () => ({
+      database: db.number,
+      action: draws.command([]),
+    }));
   }
 
   /** Reads of what a write to these keys may have changed. */
@@ -347,6 +383,14 @@ export class Generator {
     return isWanted && draws.random.chance(FIRST_INDEX_PERMILLE)
       ? draws.commandOn('', this.#indexRows, []).words
       : null;
+  }
+
+  /** Few of the drawn FT.ALTER name an index that lacks their fields, so a run about search tries more. */
+  #addedField(): Action | null {
+    const draws = this.#draws;
+    if (this.#alterRows.length === 0 || this.#rules || !draws.random.chance(ALTER_PERMILLE)) return null;
+    const { words, answer } = draws.commandOn('', this.#alterRows, []);
+    return answer instanceof Refusal ? null : words;
   }
 
   /** Searches find something only among documents, so the missing keys of their family soon get one. */

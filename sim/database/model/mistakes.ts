@@ -52,9 +52,71 @@ const SLOTS: Readonly<Record<string, readonly string[]>> = {
   ranged: ['*'.repeat(2) + 'a'.repeat(1100)],
   payload: [sealed(`\0${stringOf('v')}\x09\0`)],
   spaced: ['a b', '\n'],
+  query: [
+    '(a',
+    'a)',
+    'a) b',
+    'a ]',
+    '@t:{a',
+    '@t:{}',
+    '@n:[1',
+    '@n:[a b]',
+    '@n:[1 2 3]',
+    'a |',
+    '"a',
+    '%a',
+    '@:a',
+    '$missing',
+    '@g:[0 0 1 what]',
+    '@g:[200 0 1 m]',
+    '@g:[0 0 -1 m]',
+    ...['$slop: x', '$slop: -2', '$weight: -1', '$inorder: 2', '$what: 1', '$slop 1'].map(
+      (attribute) => `(a b)=>{${attribute}}`,
+    ),
+    ...[
+      '-1 @v $b',
+      'x @v $b',
+      '1 @v',
+      '1 @v $b EF_RUNTIME 0',
+      '1 @v $b EPSILON 1',
+      '1 @v $b BATCH_SIZE 1',
+      '1 @v $b WHAT 1',
+      '1 @v $b EF_RUNTIME 1 EF_RUNTIME 1',
+    ].map((knn) => `*=>[KNN ${knn}]`),
+    ...[
+      'HYBRID_POLICY what',
+      'BATCH_SIZE 0',
+      'HYBRID_POLICY ADHOC_BF BATCH_SIZE 1',
+      'HYBRID_POLICY ADHOC_BF EF_RUNTIME 1',
+    ].map((knn) => `a=>[KNN 1 @v $b ${knn}]`),
+    '@v:[VECTOR_RANGE -1 $b]',
+    '@v:[VECTOR_RANGE 1 $b]=>{$epsilon: 0}',
+    '@v:[VECTOR_RANGE 1 $b]=>{$ef_runtime: 1}',
+    '@s:[WHAT $b]',
+  ],
+  expression: [
+    '',
+    '1 +',
+    '(1',
+    '1)',
+    '1 2',
+    '"a',
+    'what(1)',
+    'abs()',
+    'abs(1, 2)',
+    'substr("a", 1)',
+    '@',
+    '1 = 1',
+  ],
+  b: ['b'],
+  blob: ['$b'],
+  field: ['@f'],
+  label: ['a=b'],
+  /** No share above 0 and below 1. */
+  share: ['x', '0', '1', '-0.5', '2'],
 };
 
-const MISTAKES = `
+const COMMON = syntaxesOf(`
 SET K V (NX XX|EX 9 PX 9|KEEPTTL EX 9|EX 9 KEEPTTL|GET REV|NX IFEQ A|IFREV n|IFEQ|EX|WHAT|(EX|PX|EXAT|PXAT) p|EX 9223372036854775807)
 (SETEX K p V|PSETEX K p V|SETX K NX V|SETX K WHAT VALUE V|MSET K V L|MSETNX K V L|MSET K V long V|GETEX K (EX p|PERSIST EX 9|EX|WHAT))
 (INCRBY K i|DECRBY K i|INCRBYFLOAT K (x|INF)|GETRANGE K (0 i|i 0)|SETRANGE K (n|536870912) V|LCS K L (LEN IDX|WHAT|MINMATCHLEN i))
@@ -79,6 +141,8 @@ GEOSEARCH K (FROMLONLAT 0 0 (BYBOX (-1 1 M|1 x M|1 1 WHAT)|ASC WITHDIST WITHHASH
 (XREAD (COUNT i STREAMS K 0|BLOCK n STREAMS K 0|STREAMS K (id|>|L 0)|NOACK STREAMS K 0|GROUP G C STREAMS K 0|COUNT 1 WHAT)|XREADGROUP (GROUP G C STREAMS K ($|+|id)|COUNT 1 NOACK STREAMS K >))
 (XGROUP (CREATE K G (id MKSTREAM|0 MKSTREAM WHAT|0 MKSTREAM ENTRIESREAD (i|-2))|SETID K G id|SETCONSUMER K G C x 0)|XPENDING K G (- +|IDLE i - + 1|id + 1|- + i))
 (XCLAIM K G C (i 1|0 1 (IDLE i|TIME i|RETRYCOUNT i|LASTID id|WHAT))|XAUTOCLAIM K G C (i 0|0 id|0 0 COUNT p|0 0 WHAT))
+(XCFGSET K (IDMP-DURATION (p|86401)|IDMP-MAXSIZE (p|10001)|WHAT 1)|XADD K (IDMP P I 1-1|IDMPAUTO P 1-1) F V|XDELEX K (WHAT IDS 1 1|IDS (p|2) 1|IDS 1 id)|XNACK K G (WHAT IDS 1 1|FAIL IDS 1 1 RETRYCOUNT n))
+(MSETEX (p K V|2 K V|1 K V (NX XX|XX NX|EX p|EX 9 KEEPTTL|WHAT))|DELEX K (WHAT V|IFEQ))
 (JSON.SET K $ json|JSET K $ json|JSON.MSET [L $ 1] K $ json)
 (JSON.GET K path|JSON.MGET K path|JSON.DEL K path|JSON.GET K (INDENT|FORMAT STRINGS|long))
 (JSON.SET K $ 1 (WHAT|NX XX|FPHA|FPHA WHAT|FORMAT BSON)|JSON.MERGE K $ 1 (NX|FORMAT)|JSON.MSET K $ 1 L|JSON.ARRPOP K ($ x|$ 1 2|FORMAT WHAT $|FORMAT EXPAND .)|JSON.ARRINDEX K $ 1 x)
@@ -94,13 +158,60 @@ CLIENT (TRACKING (WHAT|ON (WHAT|PREFIX A|BCAST OPTIN|OPTIN OPTOUT|REDIRECT (x|99
 (SHARD (SPLIT (AT (p|16384)|INTO (p|1|1025)|WHAT 1|x)|SET (WHAT 1|REPLICAS (p|9)|DEAD-MS n)|MOVE (x 1 2|0 9 1|0 1 9))|MEMBER (DRAIN (9|1 WHAT)|CANSTOP (p|9)|TRANSFER 9|PROMOTE 9|REMOVE x|ADD NOWHERE))
 BACKUP (HOLD [x]|(READ|HASH) (1 0 1|x 0 1)|MARK (n|251)|CONFIRM [WHAT]|CUT (n|251|0 x)|REPORT (n|1 1)|LOG WHAT (1|1 1 1|x 1 1)|KEEP WHAT [x])
 (MERGE ALL|QUIT NOW|SELECT 16|SESSION (BEGIN|DO 1 1 GET K|OPEN PX p)|READ (STALE SET K V|SOON GET K)|EXEC|DISCARD|(SUBSCRIBE|PUBSUB NUMSUB) long|PUBLISH long M)
-TXN (GET K|IF (EXISTS K OR EXISTS L|VALUE K < V|REV K = -1) THEN 3 SET K V|IF THEN 2 GET K|THEN (0|3) GET K|THEN 3 SET K V (1 MULTI|2 KEYS *|ELSE 2 GET K ELSE 2 GET K))`
-  .trim()
-  .split('\n')
-  .map((line) => new Syntax(line));
+TXN (GET K|IF (EXISTS K OR EXISTS L|VALUE K < V|REV K = -1) THEN 3 SET K V|IF THEN 2 GET K|THEN (0|3) GET K|THEN 3 SET K V (1 MULTI|2 KEYS *|ELSE 2 GET K ELSE 2 GET K))`);
 
-export function drawMistake(random: SimRandom): Words {
-  return random.pick(MISTAKES).draw({ random, word: (slot) => random.pick(SLOTS[slot]), repeats: () => 1 });
+/** By the name of their family. `Z` is a missing index. */
+const OWN: Readonly<Record<string, readonly Syntax[]>> = {
+  search: syntaxesOf(`
+FT.CREATE Z (ON WHAT|PREFIX (n|9) A|FILTER expression|LANGUAGE WHAT|SCORE (Z|-1|1.5)|STOPWORDS n|INDEXALL WHAT|TEMPORARY 1|NOFIELDS MAXTEXTFIELDS|WHAT) SCHEMA F TAG
+FT.CREATE Z SCHEMA [G TAG] F (WHAT|TEXT (WEIGHT (Z|-1)|PHONETIC WHAT|CASESENSITIVE)|TAG (SEPARATOR AB|NOSTEM|F TEXT)|NUMERIC (NOINDEX INDEXMISSING|INDEXEMPTY)|GEOSHAPE WHAT)
+FT.CREATE Z SCHEMA F VECTOR (WHAT 0|FLAT (n|5 TYPE FLOAT32 DIM 3 DISTANCE_METRIC|#(TYPE (WHAT DIM 3|FLOAT32 DIM (p|99999999)) DISTANCE_METRIC L2|TYPE FLOAT32 DIM 3 [DISTANCE_METRIC (WHAT|L2 M 4)]|(DIM 3|TYPE INT8) DISTANCE_METRIC IP)))
+FT.CREATE Z SCHEMA F VECTOR (HNSW #(TYPE FLOAT32 DIM 3 DISTANCE_METRIC L2 ((M|EF_CONSTRUCTION|EF_RUNTIME) (n|99999999)|EPSILON Z))|SVS-VAMANA #(DIM 3 DISTANCE_METRIC L2 TYPE (INT8|FLOAT32 (COMPRESSION (WHAT|LVQ8 TRAINING_THRESHOLD 1023)|TRAINING_THRESHOLD 1024|REDUCE 2))))
+(FT.CREATE Z ON JSON SCHEMA path AS F TAG|FT.ALTER Z (SCHEMA WHAT F TAG|SCHEMA ADD F WHAT)|FT.DROPINDEX Z WHAT|FT.CURSOR READ Z (x|1))
+(FT.SEARCH|FT.AGGREGATE|FT.EXPLAIN) Z query PARAMS 2 b V DIALECT 2
+(FT.SEARCH|FT.AGGREGATE|FT.EXPLAIN) Z query PARAMS 2 b V DIALECT 2
+(FT.SEARCH|FT.AGGREGATE) Z * (LIMIT (n 1|0 n|1 0|1000001 1|0)|DIALECT (p|5)|(SCORER|EXPANDER|LANGUAGE|FORMAT) WHAT|SLOP (i|-2)|TIMEOUT n|BM25STD_TANH_FACTOR (p|10001)|PARAMS (1 A|4 A B A B|2 A B PARAMS 2 C D)|FORMAT EXPAND DIALECT 2|WHAT)
+FT.SEARCH Z * (LIMIT 0 1000001|SORTBY F (SORTBY G|MAX 1)|RETURN (n|2 F|2 F AS|3 F AS AS)|EXPLAINSCORE|ADDSCORES|FILTER F (Z 1|1 Z|1)|GEOFILTER F (0 0 1 WHAT|Z 0 1 M|0 0 1)|INKEYS (n|2 K)|SUMMARIZE (FRAGS|LEN) n|HIGHLIGHT TAGS A)
+FT.AGGREGATE Z * (APPLY expression AS A|FILTER expression|LOAD (n|2 field)|SORTBY (n|1 field MAX n)|HIGHLIGHT|WITHCURSOR (COUNT|MAXIDLE) n|GROUPBY (n|2 field|1 field REDUCE (WHAT 0|COUNT 1 field|SUM 0|QUANTILE (1 field|2 field (Z|-1|1.5))|RANDOM_SAMPLE 2 field n)))
+FT.HYBRID Z SEARCH * VSIM field blob (KNN (2 K p|1 K|4 K 1 K 1|2 WHAT 1|2 SHARD_K_RATIO (0|2))|RANGE (0|2 RADIUS (Z|-1))|FILTER 3 * POLICY WHAT|COMBINE (WHAT|RRF 2 (WINDOW p|CONSTANT -1|ALPHA 1)|LINEAR 2 (ALPHA|BETA) 1|RRF 0 COMBINE RRF 0)|DIALECT 2|WITHCURSOR|NOSORT SORTBY 1 field) PARAMS 2 b V`),
+  suggestions: syntaxesOf(
+    '(FT.SUGADD K V (Z|1 WHAT|1 PAYLOAD)|FT.SUGADD K long 1|FT.SUGGET K V (MAX p|WHAT)|FT.SUGRANGE K V n)',
+  ),
+  series: syntaxesOf(`
+(TS.CREATE K|TS.ADD K 1 1|TS.INCRBY K 1) (RETENTION n|CHUNK_SIZE (p|40|49|1048584)|ENCODING WHAT|DUPLICATE_POLICY WHAT|IGNORE (n 1|1 (x|-1)))
+(TS.ADD K (n 1|9007199254740992 1|1 Z|1 1 ON_DUPLICATE WHAT)|TS.INCRBY K (Z|1 TIMESTAMP n)|TS.MADD K 1 1 L|TS.DEL K (Z 1|1 Z)|TS.CREATERULE K (K AGGREGATION SUM 1|L AGGREGATION (WHAT 1|SUM p|SUM 1 n)))
+(TS.RANGE|TS.REVRANGE) K (Z +|- Z|- + (COUNT p|AGGREGATION (WHAT 1|SUM p|SUM 1 BUCKETTIMESTAMP WHAT)|ALIGN (1|(Z|-|+) AGGREGATION SUM 1)|FILTER_BY_VALUE (Z 1|1 Z|1)|FILTER_BY_TS Z))
+(TS.QUERYINDEX (A|A=|A!=B)|TS.MGET (FILTER (A|A=)|WITHLABELS SELECTED_LABELS A FILTER label)|TS.MRANGE - + (COUNT 1|FILTER label GROUPBY A (REDUCE (WHAT|FIRST|TWA)|WHAT SUM)))`),
+  bloom: syntaxesOf(
+    '(BF.RESERVE K (share 10|0.1 (p|1073741825)|0.1 10 (EXPANSION n|EXPANSION 2 NONSCALING))|BF.INSERT K (CAPACITY p|ERROR share|WHAT) ITEMS V|BF.SCANDUMP K i)',
+  ),
+  cuckoo: syntaxesOf(
+    '(CF.RESERVE K (p|100 (BUCKETSIZE (p|256)|MAXITERATIONS (p|65536)|EXPANSION (n|32769)))|CF.INSERT K (CAPACITY p|WHAT) ITEMS V)',
+  ),
+  'count-min': syntaxesOf(
+    '(CMS.INITBYDIM K (p 1|1 p|1 1025|2147483648 2)|CMS.INITBYPROB K (share 0.1|0.1 share)|CMS.INCRBY K V (i|1 W)|CMS.MERGE K (p L|2 L|1 L WEIGHTS (i|1 1)))',
+  ),
+  'top-k': syntaxesOf(
+    '(TOPK.RESERVE K (p|100001|1 (p 1 0.5|1 p 0.5|1 1025 0.5|1 1 (x|0|2)|1))|TOPK.INCRBY K V (n|1 W)|TOPK.LIST K WHAT)',
+  ),
+  't-digest': syntaxesOf(
+    '(TDIGEST.CREATE K (COMPRESSION (p|50001)|WHAT 1)|TDIGEST.ADD K (x|INF)|TDIGEST.QUANTILE K (x|-1|2)|TDIGEST.BYRANK K n|TDIGEST.TRIMMED_MEAN K (x 1|0 2|0.5 0.5)|TDIGEST.MERGE K (p L|2 L|1 L (WHAT|COMPRESSION p)))',
+  ),
+};
+const ALL = [...COMMON, ...Object.values(OWN).flat()];
+const OWN_PERMILLE = 700;
+
+/** @param family The name of the one whose mistakes are preferred. */
+export function drawMistake(random: SimRandom, family = ''): Words {
+  const syntax = random.pick(family in OWN && random.chance(OWN_PERMILLE) ? OWN[family] : ALL);
+  return syntax.draw({ random, word: (slot) => random.pick(SLOTS[slot]), repeats: () => 1 });
+}
+
+function syntaxesOf(lines: string): Syntax[] {
+  return lines
+    .trim()
+    .split('\n')
+    .map((line) => new Syntax(line));
 }
 
 /** The command with one of its keys made too long, or null if it names none. */

@@ -15,23 +15,32 @@ export class ErrorReply {
 /** An integer is a bigint only if a number cannot hold it. */
 export type Reply = string | number | bigint | null | ErrorReply | readonly Reply[];
 
+/** The shape of an answer that tells nothing about it. */
+export const OPAQUE = 'other';
+
 /** Stands for a reply, or a part of one, where the manual allows more than one. */
 export class Matcher {
   readonly describe: () => string;
   readonly test: (reply: Reply) => boolean;
+  /** See `shapeOf`. */
+  readonly shape: string;
 
-  constructor(describe: () => string, test: (reply: Reply) => boolean) {
+  constructor(describe: () => string, test: (reply: Reply) => boolean, shape = OPAQUE) {
     this.describe = describe;
     this.test = test;
+    this.shape = shape;
   }
 }
 
 /** A command throws it to answer an error that contains this phrase. It then has no effect. */
 export class Refusal {
   readonly phrase: string;
+  /** The error of a transaction also has the phrase of its failed command. */
+  readonly cause: string;
 
-  constructor(phrase: string) {
+  constructor(phrase: string, cause = '') {
     this.phrase = phrase;
+    this.cause = cause;
   }
 }
 
@@ -49,7 +58,12 @@ export const EXPANDED_OBJECTS = new WeakSet<readonly Expected[]>();
 export function matches(expected: Expected, reply: Reply): boolean {
   if (reply === UNREPORTED) return !(expected instanceof Refusal);
   if (expected instanceof Matcher) return expected.test(reply);
-  if (expected instanceof Refusal) return reply instanceof ErrorReply && reply.text.includes(expected.phrase);
+  if (expected instanceof Refusal)
+    return (
+      reply instanceof ErrorReply &&
+      reply.text.includes(expected.phrase) &&
+      reply.text.includes(expected.cause)
+    );
   if (typeof expected === 'bigint') return (typeof reply === 'number' ? BigInt(reply) : reply) === expected;
   if (!Array.isArray(expected)) return expected === reply;
   return (
@@ -66,6 +80,7 @@ export function inAnyOrder(groups: readonly (readonly Reply[])[]): Matcher {
   return new Matcher(
     () => `${describe(groups.flat())} in any order`,
     (reply) => Array.isArray(reply) && sorted(groupsOf(reply, width)) === sorted(groups),
+    `${Math.min(groups.length, 2)}`,
   );
 }
 
@@ -131,7 +146,8 @@ export function describe(value: Expected | Reply): string {
 
 function describeWhole(value: Expected | Reply): string {
   if (value instanceof Matcher) return `<${value.describe()}>`;
-  if (value instanceof Refusal) return `<an error with '${value.phrase}'>`;
+  if (value instanceof Refusal)
+    return `<an error with '${value.phrase}'${value.cause && ` and '${value.cause}'`}>`;
   if (value instanceof ErrorReply) return `-${value.text}`;
   if (Array.isArray(value)) return `[${value.map(describeWhole).join(', ')}]`;
   return typeof value === 'string' ? JSON.stringify(value) : String(value);
@@ -142,6 +158,7 @@ export function shapeOf(answer: Expected, depth = 0): string {
   if (answer instanceof Refusal) return answer.phrase;
   if (typeof answer === 'number') return `${Math.max(-2, Math.min(2, answer))}`;
   if (typeof answer === 'string') return /^(|0|0-0)$/.test(answer) ? answer : 'text';
-  if (!Array.isArray(answer)) return answer === null ? 'null' : 'other';
+  if (answer instanceof Matcher) return answer.shape;
+  if (!Array.isArray(answer)) return answer === null ? 'null' : 'large';
   return `[${answer.slice(0, depth === 0 ? 3 : 1).map((item) => shapeOf(item, depth + 1))}]`;
 }

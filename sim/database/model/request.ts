@@ -34,11 +34,13 @@ export interface Watch {
   readonly watch: readonly string[];
 }
 
+export type PlainReply = string | number | null | readonly PlainReply[];
+
 /** Commands that touch no key: a malformed one, a MULTI that is not executed, or one about the connection. */
 export interface Inert {
   readonly inert: readonly Words[];
   /** That of the last command. Null if one of them must be answered with an error. */
-  readonly answer: string | null;
+  readonly answer: NonNullable<PlainReply> | null;
 }
 
 export type Action = Words | Script | Multi | Txn | Watch | Inert;

@@ -41,7 +41,8 @@ export interface WordSource {
 
 export const KEY_SLOTS: ReadonlySet<string | null> = new Set(['key', 'source', 'destination', 'anyKey']);
 const TOKEN = /\.\.\.|#|[[\]()|]|[^\s[\]()|]+?(?=\.\.\.|[\s[\]()|]|$)/g;
-const OPTION_PERMILLE = 400;
+/** Each command has one of these chances for its options, so that some have nearly all. */
+const OPTION_PERMILLES = [200, 400, 400, 750];
 const [CAPITAL_A, CAPITAL_Z] = [0x41, 0x5a];
 
 export class Arguments {
@@ -107,7 +108,8 @@ export class Syntax {
 
   draw(source: WordSource): string[] {
     const words: string[] = [];
-    for (const part of this.#parts) drawPart(part, source, words);
+    const permille = source.random.pick(OPTION_PERMILLES);
+    for (const part of this.#parts) drawPart(part, source, permille, words);
     return words;
   }
 
@@ -149,7 +151,7 @@ export class Syntax {
       this.#list[at] = { name, slot, word: this.#words[at] };
       return true;
     };
-    /** Where the innermost match of a repeated or counted part has begun. */
+    /** Where the innermost match of a choice, or of a repeated or counted part, has begun. */
     let start = 0;
     const enter = (inner: Match, at: number): boolean => {
       const outer = start;
@@ -164,10 +166,16 @@ export class Syntax {
       case 'slot':
         return (at) => take(part.name, part.slot, at) && !this.#isKeyword(this.#words[at]) && next(at + 1);
       case 'choice': {
-        const all = part.alternatives.map((parts) =>
-          parts.reduceRight((rest, one) => this.#matchOf(one, rest), next),
+        // The rest is tried only once without words. Nested options would otherwise double the time of a failure each.
+        const afterWords: Match = (end) => end > start && next(end);
+        const all = part.filled.map((parts) =>
+          parts.reduceRight((rest, one) => this.#matchOf(one, rest), afterWords),
         );
-        return (at) => all.some((match) => match(at));
+        const isOptional = mayBeEmpty(part);
+        return (at) => {
+          for (const match of all) if (enter(match, at)) return true;
+          return isOptional && next(at);
+        };
       }
       case 'repeat': {
         const inner: Match = this.#matchOf(
@@ -218,7 +226,11 @@ export class Syntax {
   }
 }
 
-function drawPart(part: Part, source: WordSource, words: string[]): void {
+function mayBeEmpty(part: Part): boolean {
+  return part.is === 'choice' && part.alternatives.some((parts) => parts.every(mayBeEmpty));
+}
+
+function drawPart(part: Part, source: WordSource, optionPermille: number, words: string[]): void {
   switch (part.is) {
     case 'word':
       words.push(part.word);
@@ -227,15 +239,15 @@ function drawPart(part: Part, source: WordSource, words: string[]): void {
       words.push(source.word(part.slot));
       break;
     case 'choice':
-      if (part.filled.length === part.alternatives.length || source.random.chance(OPTION_PERMILLE))
-        for (const inner of source.random.pick(part.filled)) drawPart(inner, source, words);
+      if (part.filled.length === part.alternatives.length || source.random.chance(optionPermille))
+        for (const inner of source.random.pick(part.filled)) drawPart(inner, source, optionPermille, words);
       break;
     case 'repeat':
-      for (let left = source.repeats(); left > 0; left--) drawPart(part.part, source, words);
+      for (let left = source.repeats(); left > 0; left--) drawPart(part.part, source, optionPermille, words);
       break;
     case 'counted': {
       const start = words.push('');
-      drawPart(part.part, source, words);
+      drawPart(part.part, source, optionPermille, words);
       words[start - 1] = `${words.length - start}`;
     }
   }

@@ -1,11 +1,12 @@
 /** A seeded log of writes to a few collections that grow to three levels and shrink again. It uses only requests of revision 11. */
+
+import { asOf } from '../../../sim/database/direct/old_requests.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { DATA_COMMANDS } from '../../../src/kinds/index.ts';
 import type { Point, Write } from '../../../src/kv/requests/request.ts';
 import { DEFAULT_LIMITS } from '../../../src/protocol/command.ts';
 import { makeCommand } from '../../../src/protocol/command_table.ts';
-import { asOf } from '../../migrate/old_requests.ts';
 
 const CONTEXT = {
   ...DEFAULT_LIMITS,

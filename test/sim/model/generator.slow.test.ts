@@ -20,7 +20,7 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
   'the feed reader and the subscribers send it': /^(FEED|[PS]?SUBSCRIBE)$/,
   'the listeners of changes send it': /^(FCALL|FUNCTION LOAD)$/,
   'a talk sends it: it is about functions': /^(FCALL_RO|FUNCTION )/,
-  'it needs the number from an earlier reply': /^FT\.CURSOR /,
+  'a direct run sends it: it needs the number from an earlier reply': /^FT\.CURSOR /,
   'only the export tool reads its answer': /^EXPORT($|S )/,
   'the operator of the profile undo sends it': /^UNDO( |$)/,
   'a talk sends it: it exports or imports a value':
@@ -98,6 +98,10 @@ describe('a syntax', () => {
       expect(syntax.parse(text.split(' '))).toBeNull();
     },
   );
+
+  it('refuses at once, however many nested options it has', () => {
+    expect(new Syntax(`GET ${'[[A]] '.repeat(60)}`).parse(['GET', 'B'])).toBeNull();
+  });
 
   it('parses all that it draws', () => {
     const random = new SimRandom('1');

@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { Draft, TIMELESS } from '../../../sim/database/model/database.ts';
 import { execute } from '../../../sim/database/model/execute.ts';
+import { ErrorReply, matches } from '../../../sim/database/model/reply.ts';
 
 const VALUE = ['SET k a'];
 const ONE_ID = ['XADD k 1-1 f v', 'XCFGSET k IDMP-MAXSIZE 1', 'XIDMPRECORD k p a 1-2'];
@@ -17,4 +18,18 @@ it.each([
   const draft = new Draft(first.records(), TIMELESS);
   expect(execute({ database: 1, action: command.split(' ') }, draft, 'one')).not.toHaveProperty('phrase');
   expect(draft.changes.size).toBe(writes);
+});
+
+it.each([
+  ['no such key', true],
+  ['WRONGTYPE', false],
+])('a transaction that renames a missing key may fail with "%s": %s', (reason, isRight) => {
+  const answer = execute(
+    { database: 1, action: { multi: [['RENAME', 'a', 'b']] } },
+    new Draft(new Map(), TIMELESS),
+    'one',
+  );
+  expect(matches(answer, new ErrorReply(`EXECABORT command 1 of the transaction failed: ${reason}`))).toBe(
+    isRight,
+  );
 });

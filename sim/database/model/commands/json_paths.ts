@@ -24,6 +24,8 @@ import {
   parseJson,
   printJson,
   Real,
+  ROUNDINGS,
+  rounded,
   stepsIn,
   typeOfJson,
 } from './json_values.ts';
@@ -35,6 +37,7 @@ const NO_PATH = new Refusal('does not exist');
 /** Its text depends on the command. */
 const NO_VALUE = new Refusal('');
 const SPACED: Layout = { indent: '\t', newline: '\r\n', space: ' ' };
+const FLOATS = ['1', '-2', '0.1', '3.14159265358979', '257', '2049.5', '-0.00123456789'];
 const FORMAT = 'FORMAT (EXPAND|EXPAND1)';
 
 export const JSON_PATHS: Family = {
@@ -48,6 +51,7 @@ export const JSON_PATHS: Family = {
         drawJson(draws, `${draws.stored?.content}`.length > CHARACTERS_MAX ? 0 : 2),
         draws.random.chance(100) ? SPACED : undefined,
       ),
+    floats: ({ random }) => `[[${random.pick(FLOATS)},${random.pick(FLOATS)}],${random.pick(FLOATS)}]`,
     text: (draws) => `"${draws.word('value')}"`,
     root: ({ random }) => random.pick(['$', '.']),
     query: (draws) => drawPath(draws, 300),
@@ -64,6 +68,7 @@ export const JSON_PATHS: Family = {
   commands: [
     write('JSON.SET key path json [NX|XX] [FORMAT JSON]', set),
     write('JSON.SET key path:root json:document', set),
+    write('JSON.SET key path json:floats FPHA (FP16|BF16|FP32|FP64)', set),
     write('JSON.MSET (key path:root json:document)...', (args, db) => {
       for (const [at, key] of args.all('key').entries())
         new Document(db, key, operandOf(args.all('json')[at])).save();
@@ -213,7 +218,8 @@ function get(args: Arguments, db: Database): Expected {
 
 function set(args: Arguments, db: Database): Expected {
   const [key, path] = [args.one('key'), args.one('path')];
-  const operand = (): Json => operandOf(args.one('json'));
+  const floats = Object.keys(ROUNDINGS).find((type) => args.has(type));
+  const operand = (): Json => rounded(operandOf(args.one('json')), floats);
   const segments = segmentsOf(path);
   // A whole value replaces any string, also one that is not JSON.
   const isReplaced = segments.length === 0 && !args.has('JSON.MERGE') && db.get(key, 'string') !== undefined;
@@ -387,7 +393,7 @@ function respOf(value: Json): Expected {
 }
 
 /** With the option FORMAT. EXPAND1 leaves strings, arrays and objects as text. */
-function expanded(value: Json, args: Arguments): Expected {
+export function expanded(value: Json, args: Pick<Arguments, 'has'>): Expected {
   if (typeof value === 'boolean') return Number(value);
   if (value === null || isNumeric(value)) return respOf(value);
   if (args.has('EXPAND1')) return printJson(value);

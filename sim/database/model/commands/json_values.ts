@@ -1,4 +1,4 @@
-/** JSON values for the `JSON.*` commands. Integers are small, other numbers are multiples of a power of two, and strings have one spelling. */
+/** JSON values for the `JSON.*` commands. Integers are small, and strings have one spelling. */
 import type { Draws } from '../command.ts';
 
 /** A number that is not written as an integer. It keeps its spelling. */
@@ -10,6 +10,8 @@ export class Real {
   }
 
   static of(value: number): Real {
+    if (value !== 0 && (Math.abs(value) < 1e-5 || Math.abs(value) >= 1e16))
+      return new Real(value.toExponential().replace('+', ''));
     return new Real(Number.isInteger(value) ? `${Object.is(value, -0) ? '-0' : value}.0` : `${value}`);
   }
 
@@ -30,7 +32,20 @@ export interface Layout {
 export const NAMES = ['a', 'b', 'c'];
 const COMPACT: Layout = { indent: '', newline: '', space: '' };
 const STRING_OR_REAL = /"(?:[^"\\]|\\.)*"|(-?\d+[.eE][\d.eE+-]+)/g;
-const REALS = ['0.5', '-1.5', '2.0', '1.50', '1e2', '25E-2', '0.0'];
+const REALS = [
+  '0.5',
+  '-1.5',
+  '2.0',
+  '1.50',
+  '1e2',
+  '25E-2',
+  '0.0',
+  '0.1',
+  '1e-5',
+  '-9.5e-6',
+  '9.9e15',
+  '1E+16',
+];
 const STRINGS = ['', 'a', 'v.*', '\xc3\xa9', '"\n\\'];
 
 /** @param spelling RedisJSON keeps a number's value, and not its text. */
@@ -98,4 +113,31 @@ export function drawJson(draws: Draws, depth: number): Json {
     (name) => [name, drawJson(draws, depth - 1)] as const,
   );
   return random.chance(500) ? items.map(([, item]) => item) : Object.fromEntries(items);
+}
+
+export const ROUNDINGS: Readonly<Record<string, (value: number) => number>> = {
+  FP16: Math.f16round,
+  // It has 8 significant bits, and a tie goes to the even neighbour.
+  BF16: (value) => {
+    const unit = 2 ** (Math.floor(Math.log2(Math.abs(value))) - 7);
+    return (
+      unit *
+      (Math.abs(value / unit) % 1 === 0.5 ? 2 * Math.round(value / unit / 2) : Math.round(value / unit))
+    );
+  },
+  FP32: Math.fround,
+  FP64: (value) => value,
+};
+
+/** The option FPHA rounds the arrays that hold only numbers. Each gets the fewest digits that give it again, unless it is whole. */
+export function rounded(json: Json, type: string | undefined): Json {
+  if (type === undefined || !Array.isArray(json)) return json;
+  if (!json.every(isNumeric)) return json.map((item) => rounded(item, type));
+  return json.map((item) => {
+    const value = ROUNDINGS[type](Number(item));
+    const shorter = Array.from({ length: 17 }, (_none, at) => Number(value.toPrecision(at + 1)));
+    return Real.of(
+      Number.isInteger(value) ? value : (shorter.find((one) => ROUNDINGS[type](one) === value) ?? value),
+    );
+  });
 }

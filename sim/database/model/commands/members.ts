@@ -20,6 +20,8 @@ const PATTERNS: Readonly<Record<string, RegExp>> = {
   '*[0-4]': /[0-4]$/,
   '[^m]*': /^[^m]/,
   '\\m2': /^m2$/,
+  '?[\\]\\1]*': /^.[\]1]/s,
+  '*[7-3]': /[3-7]$/,
 };
 const ODD_MEMBERS = ['', 'm', 'm1\x00', '\xff', 'm\r\n', '01', '-0', '1.5', '1e1', '-9223372036854775808'];
 const SPELLINGS: readonly ((n: number) => string)[] = [

@@ -6,18 +6,22 @@ import { type Command, type Draws, read, write } from '../command.ts';
 import { type Stored, TimedFields, type Value } from '../database.ts';
 import { bytesOf, describe, type Expected, Matcher, Refusal, textOf } from '../reply.ts';
 
-/** The plain types, by their first byte. */
 /** A module's value, the id of version 3 of ReJSON-RL, and the tag of a string. */
 const DOCUMENT_HEAD = '\x07\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03\x05';
+/** The plain types, by their first byte. */
 const TYPES = ['string', 'list', 'set', null, 'hash', 'zset'] as const;
 const VERSION = '\x09\x00';
 const CHECKSUM_BYTES = 8;
 const SCORE_BYTES = 8;
-const REMAINDERS = Array.from({ length: 256 }, (_none, byte) => {
-  let remainder = BigInt(byte);
-  for (let bit = 0; bit < 8; bit++) remainder = (remainder >> 1n) ^ ((remainder & 1n) * 0x95ac9329ac4bc9b5n);
-  return remainder;
-});
+/** Each in two halves, the lower first. */
+const REMAINDERS = new Int32Array(
+  BigUint64Array.from({ length: 256 }, (_none, byte) => {
+    let remainder = BigInt(byte);
+    for (let bit = 0; bit < 8; bit++)
+      remainder = (remainder >> 1n) ^ ((remainder & 1n) * 0x95ac9329ac4bc9b5n);
+    return remainder;
+  }).buffer,
+);
 
 export const PAYLOADS: readonly Command[] = [
   read('DUMP anyKey', (args, db) => {
@@ -114,7 +118,11 @@ export function stringOf(text: string): string {
 }
 
 export function sealed(text: string): string {
-  let sum = 0n;
-  for (const byte of bytesOf(text)) sum = REMAINDERS[Number(sum & 0xffn) ^ byte] ^ (sum >> 8n);
-  return text + textOf(new Uint8Array(BigUint64Array.of(sum).buffer));
+  let [low, high] = [0, 0];
+  for (let at = 0; at < text.length; at++) {
+    const row = 2 * ((low ^ text.charCodeAt(at)) & 0xff);
+    low = REMAINDERS[row] ^ (low >>> 8) ^ (high << 24);
+    high = REMAINDERS[row + 1] ^ (high >>> 8);
+  }
+  return text + textOf(new Uint8Array(Int32Array.of(low, high).buffer));
 }

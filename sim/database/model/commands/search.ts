@@ -6,7 +6,7 @@
  */
 import { type Command, type Draws, type Family, type Run, read, type Trait, write } from '../command.ts';
 import { CATALOGUE, Database, type Draft, type Stored } from '../database.ts';
-import { ErrorReply, type Expected, groupsOf, Matcher, matches, Refusal, type Reply } from '../reply.ts';
+import { type Expected, Refusal } from '../reply.ts';
 import type { Arguments, Words } from '../syntax.ts';
 import { FIELD_EXPIRY } from './field_expiry.ts';
 import { JSON_VALUES } from './json.ts';
@@ -14,21 +14,15 @@ import { JSON_PATHS } from './json_paths.ts';
 import { KEYS, TRANSFERS } from './keys.ts';
 import { DOCUMENT_SLOTS, nearest, oneOf, onIndexDrawn, QUERY_SLOTS } from './search_draws.ts';
 import { explainReply } from './search_explain.ts';
-import { searchReply } from './search_hits.ts';
+import { expandedReply, searchReply } from './search_hits.ts';
 import { hybridReply } from './search_hybrid.ts';
+import { infoReply } from './search_info.ts';
 import { Reader } from './search_options.ts';
 import { pairsInAnyOrder } from './search_pages.ts';
 import { aggregateReply } from './search_pipeline.ts';
-import { isStringOfJson, PATHS, type Scan, scan } from './search_scan.ts';
-import {
-  type Definition,
-  definitionOf,
-  fieldNamed,
-  fieldsOf,
-  type SearchIndex,
-  settingsOf,
-} from './search_schema.ts';
-import { UNDECIDED } from './search_values.ts';
+import { documentsOf, isStringOfJson, PATHS, type Scan, scan } from './search_scan.ts';
+import { type Definition, definitionOf, fieldNamed, fieldsOf, type SearchIndex } from './search_schema.ts';
+import { unlessUndecided } from './search_values.ts';
 import { blobOf, dimensionsOf, typeOf, VECTOR_TYPES } from './search_vectors.ts';
 import { setTo } from './strings.ts';
 
@@ -42,11 +36,6 @@ declare module '../database.ts' {
 const NAMES = { HASH: ['hashes', 'hashes2'], JSON: ['values', 'values2'] } as const;
 const ALIASES = ['alias', 'alias2'];
 const TRAITS: readonly Trait[] = ['scans', 'newly-nested'];
-const SKIPPED_KEYS_MAX = 20;
-const ANY_ANSWER = new Matcher(
-  () => 'no error',
-  (reply) => !(reply instanceof ErrorReply),
-);
 
 const PAIRS = [
   'member:fieldT content:tags',
@@ -64,7 +53,7 @@ const FURTHER_PAIRS = [
 ];
 /** A hash has one blob of twelve bytes for all types. */
 const VECTOR_SIZES = {
-  HASH: '(TYPE FLOAT32 DIM 3|TYPE FLOAT32 DIM 3|TYPE (FLOAT16|BFLOAT16) DIM 6|TYPE (INT8|UINT8) DIM 12)',
+  HASH: '(TYPE float DIM 3|TYPE float DIM 3|TYPE (FLOAT16|BFLOAT16) DIM 6|TYPE (INT8|UINT8) DIM 12)',
   JSON: 'TYPE vectorType DIM 3',
 };
 
@@ -77,7 +66,8 @@ const WORDING = '[[VERBATIM|EXPANDER expander|NOSTOPWORDS|LANGUAGE language]] [[
 const NARROWING = `[[INKEYS #(hitKey [hitKey] [hitKey])]] [[INFIELDS #(textName [textName])]] [[FILTER nameN bound bound|GEOFILTER nameG longitude latitude kilometers unit]]`;
 const SCORING = '[SCORER scorer] [[BM25STD_TANH_FACTOR count]] [PAYLOAD payload]';
 const RETURN = '[RETURN #(returned [returned] [returned AS R]|returned [returned]|[returned])]';
-const SHOWING = `[NOCONTENT] [WITHSCORES] [[WITHPAYLOADS]] [WITHSORTKEYS] [SORTBY sorted [ASC|DESC]] ${RETURN} ${LIMIT} [[WITHCOUNT|WITHOUTCOUNT]]`;
+const SHOWING = `[NOCONTENT] [WITHSCORES [EXPLAINSCORE]] [[WITHPAYLOADS]] [WITHSORTKEYS] [SORTBY sorted [ASC|DESC]] ${RETURN} ${LIMIT} [[WITHCOUNT|WITHOUTCOUNT]]`;
+const IDLE = '[[TIMEOUT 0|FORMAT STRING]]';
 const HIGHLIGHT = 'HIGHLIGHT [TAGS open close]';
 const SUMMARIZE = 'SUMMARIZE [FRAGS count] [LEN context] [SEPARATOR close]';
 const LOAD = '[LOAD (*|#(loaded [loaded] [loaded AS R]))]';
@@ -86,10 +76,10 @@ const REDUCERS = `REDUCE COUNT 0 AS C REDUCE (reducer 1 column|reducer 1 columnN
   [REDUCE (TOLIST 1 column|FIRST_VALUE #(column [BY column [ASC|DESC]])|RANDOM_SAMPLE 2 column count) AS L]`;
 const REGROUPED = 'GROUPBY 1 columnC REDUCE sum 1 columnC AS S';
 const COUNTING = `[WITHCOUNT|WITHOUTCOUNT] ${PARAMS} DIALECT dialect`;
-const SIDES = `SEARCH query [SCORER scorer] [YIELD_SCORE_AS A] VSIM columnV fromValue [KNN 2 K count|RANGE 2 RADIUS radius]
+const SIDES = `SEARCH query [SCORER scorer] [YIELD_SCORE_AS A] VSIM columnV fromValue [KNN #(K count [SHARD_K_RATIO 1])|RANGE 2 RADIUS radius]
   [FILTER unweighted] [YIELD_SCORE_AS B]`;
 const FUSION =
-  '[COMBINE (RRF #([CONSTANT digit] [WINDOW count])|LINEAR #(ALPHA weight BETA weight [WINDOW count]))]';
+  '[COMBINE (RRF #([CONSTANT digit] [WINDOW count])|LINEAR #(ALPHA weight BETA weight [WINDOW count])) [YIELD_SCORE_AS F]]';
 
 /** Each writes a whole document. */
 export const DOCUMENT_WRITES = [
@@ -123,6 +113,7 @@ export const SEARCH: Family = {
     ...QUERY_SLOTS,
     index: (draws) => drawIndex(draws, () => true),
     textIndex: (draws) => drawIndex(draws, (one) => one.on === 'HASH' && fieldNamed(one, 'W') !== undefined),
+    documentIndex: (draws) => drawIndex(draws, (one) => one.on === 'JSON'),
     vectorIndex: (draws) => drawIndex(draws, (one) => fieldNamed(one, 'V') !== undefined),
     hashIndex: oneOf(...NAMES.HASH),
     jsonIndex: oneOf(...NAMES.JSON),
@@ -142,6 +133,7 @@ export const SEARCH: Family = {
       nameN: 'N',
       nameG: 'G',
       unit: 'km',
+      float: 'FLOAT32',
       sound: 'dm:en',
     }),
     ...constants('', {
@@ -179,8 +171,8 @@ export const SEARCH: Family = {
     read('FT._LIST', (_args, db) => indexesIn(db).map(({ name }) => name), ...TRAITS),
     reading('FT.INFO index', infoReply),
     reading('FT.EXPLAIN index explained:query INORDER DIALECT 2', explainReply),
-    reading('FT.TAGVALS index T', ({ documents }) =>
-      [...new Set(documents.flatMap(({ fields }) => fields.T.tags))].sort(),
+    reading('FT.TAGVALS index T', (found) =>
+      [...new Set(documentsOf(found).flatMap(({ fields }) => fields.T.tags))].sort(),
     ),
     reading(
       'FT.SEARCH index query [NOCONTENT] [WITHSCORES] [SORTBY N (ASC|DESC)] [LIMIT 0 count] DIALECT 2',
@@ -191,16 +183,20 @@ export const SEARCH: Family = {
       `FT.SEARCH index query:fullQuery NOCONTENT WITHSCORES ${SCORING} ${WORDING} ${NARROWING} ${PARAMS} DIALECT 2`,
       searchReply,
     ),
-    reading(`FT.SEARCH index query:fullQuery ${SHOWING} ${PARAMS} DIALECT dialect`, searchReply),
-    reading(`FT.SEARCH index query:firstQuery ${SHOWING} ${WORDING} ${NARROWING}`, searchReply),
     reading(
-      `FT.SEARCH index:textIndex query ${RETURN} (${HIGHLIGHT}|HIGHLIGHT FIELDS 1 textName|${SUMMARIZE} [${HIGHLIGHT}]) ${WORDING} DIALECT 2`,
+      `FT.SEARCH index query:fullQuery ${SHOWING} [${SCORING} ${WORDING} ${NARROWING}] ${IDLE} ${PARAMS} DIALECT dialect`,
+      searchReply,
+    ),
+    reading(`FT.SEARCH index query:firstQuery ${SHOWING} [${SCORING}] ${WORDING} ${NARROWING}`, searchReply),
+    reading(
+      `FT.SEARCH index:textIndex query [WITHSCORES] [SORTBY nameN] ${RETURN} ${LIMIT} (${HIGHLIGHT}|HIGHLIGHT FIELDS 1 textName|${SUMMARIZE} [${HIGHLIGHT}]) ${WORDING} DIALECT 2`,
       searchReply,
       'newest',
     ),
+    reading(`FT.SEARCH index:documentIndex query ${LIMIT} FORMAT EXPAND DIALECT 3`, expandedReply, 'alone'),
     reading(`FT.AGGREGATE index query ${GROUPS.replaceAll(/@(\w)/g, 'column$1')}`, aggregateReply),
     reading(
-      `FT.AGGREGATE index query:fullQuery (${COMPUTED} [APPLY inexact AS E]
+      `FT.AGGREGATE index query:fullQuery [${SCORING} ${WORDING}] (${COMPUTED} [APPLY inexact AS E]
         [SORTBY #(column [ASC|DESC] [column DESC]) [MAX count]|ADDSCORES [SORTBY 2 columnScore DESC]] ${LIMIT}) ${COUNTING}`,
       aggregateReply,
     ),
@@ -257,10 +253,6 @@ export function onFlushed(db: Database): void {
   if (!db.draft.isNested) for (const index of indexesIn(db)) catalogueOf(db.draft).delete(keyOf(index));
 }
 
-/**
- * FT.ALTER adds only the first text. It fits any document, and changes no other text's positions, so the other fields answer the
- * same while the index reads the keys again.
- */
 function definitions(on: Definition['on'], index: string, slot: 'field' | 'path'): Command[] {
   const create: Run = (args, db) => {
     if (find(args.one('index'), db)) throw new Refusal('Index already exists');
@@ -269,22 +261,34 @@ function definitions(on: Definition['on'], index: string, slot: 'field' | 'path'
   };
   const alter: Run = (args, db) => {
     const old = indexOf(args, db);
-    if (fieldNamed(old.definition, 'W')) throw new Refusal('Duplicate field');
-    const fields = [...old.definition.fields, ...fieldsOf(new Reader(wordsAfterIndex(args).slice(2)))];
-    return save({ ...old, definition: { ...old.definition, fields, isAltered: true } }, db);
+    const [{ fields, added }, more] = [old.definition, fieldsOf(new Reader(wordsAfterIndex(args).slice(2)))];
+    if (more.some(({ name }) => fieldNamed(old.definition, name))) throw new Refusal('Duplicate field');
+    db.draft.isIndexed = false;
+    const definition = { ...old.definition, fields: [...fields, ...more], added: [...added, ...more] };
+    return save({ ...old, definition }, db);
   };
   const text = (name: string): string =>
-    `${slot}${name} AS ${name} TEXT [NOSTEM] [[WEIGHT weight]] [[PHONETIC sound]] [INDEXEMPTY] [INDEXMISSING] [SORTABLE]`;
-  const vector = `${slot}V AS V VECTOR (FLAT|HNSW) 6 ${VECTOR_SIZES[on]} DISTANCE_METRIC (L2|COSINE|IP) [INDEXMISSING]`;
+    `${slot}${name} AS ${name} TEXT [NOSTEM] [[WEIGHT weight]] [[PHONETIC sound]] [[WITHSUFFIXTRIE]] [INDEXEMPTY] [INDEXMISSING] [SORTABLE]`;
+  const metric = 'DISTANCE_METRIC (L2|COSINE|IP)';
+  const vector = `${slot}V AS V VECTOR (FLAT #(${VECTOR_SIZES[on]} ${metric} [INITIAL_CAP 10])
+    |HNSW #(${VECTOR_SIZES[on]} ${metric} [M 12] [EF_CONSTRUCTION 100] [EF_RUNTIME 50])
+    |SVS-VAMANA 6 TYPE float DIM 3 ${metric}) [INDEXMISSING]`;
+  const plainVector = `${slot}V AS V VECTOR (FLAT|HNSW) 6 TYPE float DIM 3 ${metric}`;
+  const [place, shape] = [`${slot}G AS G GEO [INDEXMISSING]`, `${slot}S AS S GEOSHAPE (FLAT|[SPHERICAL])`];
   const options = `[PREFIX #(prefix [prefix])] [STOPWORDS #[stopWord [stopWord]]] [[FILTER indexFilter]] [[LANGUAGE language]]
-    [[LANGUAGE_FIELD ${slot}Language]] [[SCORE score]] [[SCORE_FIELD ${slot}Score]] [PAYLOAD_FIELD ${slot}Payload] [[NOFREQS|NOFREQS|NOHL]]`;
+    [[LANGUAGE_FIELD ${slot}Language]] [[SCORE score]] [[SCORE_FIELD ${slot}Score]] [PAYLOAD_FIELD ${slot}Payload] [[NOFREQS|NOFREQS|NOHL|NOOFFSETS]]
+    [[MAXTEXTFIELDS|NOFIELDS|ASYNC|NOSCOREIDX|INDEXALL ENABLE]]`;
   const texts = `${text('W')} [${text('X')}]`;
   const schema = `${slot}T AS T TAG [[SEPARATOR ;]] [[CASESENSITIVE]] [INDEXEMPTY] [INDEXMISSING|INDEXMISSING|[NOINDEX]] [SORTABLE [UNF]]
     ${slot}N AS N NUMERIC [INDEXMISSING|INDEXMISSING|[NOINDEX]] [SORTABLE] (${texts}|${texts}|[${texts}]) (${vector}|[${vector}])
-    [${slot}G AS G GEO [INDEXMISSING]] [${slot}S AS S GEOSHAPE (FLAT|[SPHERICAL])]`;
+    [${place}] [${shape}]`;
   return [
     write(`FT.CREATE ${index} ON ${on} ${options} SCHEMA ${schema}`, create, ...TRAITS),
-    write(`FT.ALTER ${index} SCHEMA ADD ${text('W')}`, alter, ...TRAITS),
+    write(
+      `FT.ALTER ${index} SCHEMA ADD (${texts}|${text('X')}|${plainVector}|${place} [${shape}]|${shape})`,
+      alter,
+      ...TRAITS,
+    ),
   ];
 }
 
@@ -292,7 +296,7 @@ function definitions(on: Definition['on'], index: string, slot: 'field' | 'path'
 function dropIndex(args: Arguments, db: Database): Expected {
   const index = indexOf(args, db);
   const { draft, number: database } = db;
-  for (const { stored } of args.has('DD') ? scan(index, db.all()).documents : []) {
+  for (const { stored } of args.has('DD') ? scan(index, asDocuments(db.all(), draft)).documents : []) {
     db.delete(stored.key);
     draft.events?.push({ database, key: stored.key, name: 'del', flag: 'g', isIdle: false });
   }
@@ -314,31 +318,6 @@ function synonymsReply({ index: { synonyms } }: Scan): Expected {
   );
 }
 
-/** The counts are exact once the index has read the keys that were there before it. */
-function infoReply({ index, documents, skipped }: Scan): Expected {
-  const isSame = (reply: Reply): boolean =>
-    Array.isArray(reply) && settingsOf(definitionOf(reply)) === settingsOf(index.definition);
-  const words = new Matcher(() => settingsOf(index.definition), isSame);
-  const named = { index_name: index.name, aliases: index.aliases, create_arguments: words };
-  const counted = {
-    ...named,
-    num_docs: documents.length,
-    skipped_documents: skipped.length,
-    ...(skipped.length <= SKIPPED_KEYS_MAX && { skipped_keys: skipped.map((key) => [key, ANY_ANSWER]) }),
-  };
-  return new Matcher(
-    () => `${JSON.stringify(counted)} among others`,
-    (reply) => {
-      const info = Object.fromEntries(groupsOf(Array.isArray(reply) ? reply : [], 2));
-      // The last release counts as failures only the documents that are skipped now.
-      info.skipped_documents ??= info.hash_indexing_failures;
-      return Object.entries(info.indexing === 1 ? named : counted).every(([name, value]) =>
-        matches(value, info[name]),
-      );
-    },
-  );
-}
-
 function moveAlias(args: Arguments, db: Database): Expected {
   const alias = args.one('alias');
   const [holder, target] = [find(alias, db), args.has('index') ? indexOf(args, db) : undefined];
@@ -356,12 +335,10 @@ function reading(
   ...traits: Trait[]
 ): Command {
   const run: Run = (args, db) => {
-    try {
-      return answer(scan(indexOf(args, db), searchedIn(db)), wordsAfterIndex(args));
-    } catch (error) {
-      if (error !== UNDECIDED) throw error;
-      return ANY_ANSWER;
-    }
+    const [index, records] = [indexOf(args, db), asDocuments(db.visible(), db.draft)];
+    return unlessUndecided(() =>
+      answer(scan(index, records, db.draft.isIndexed ? [] : undefined), wordsAfterIndex(args)),
+    );
   };
   return read(syntax, run, ...TRAITS, ...traits);
 }
@@ -370,9 +347,9 @@ function wordsAfterIndex({ list }: Arguments): Words {
   return list.slice(2).map(({ word }) => word);
 }
 
-function searchedIn(db: Database): Stored[] {
-  if (!db.draft.findsStrings) return db.visible();
-  return db.visible().map((stored) => (isStringOfJson(stored) ? { ...stored, isDocument: true } : stored));
+function asDocuments(records: Stored[], { findsStrings }: Draft): Stored[] {
+  if (!findsStrings) return records;
+  return records.map((stored) => (isStringOfJson(stored) ? { ...stored, isDocument: true } : stored));
 }
 
 function find(name: string, db: Database): SearchIndex | undefined {

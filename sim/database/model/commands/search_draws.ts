@@ -32,7 +32,7 @@ const RARE_WORDS =
 const WORDS = [...COMMON_WORDS, ...RARE_WORDS];
 const FOLDED_WORDS = new Map(WORDS.map((word) => [tokensOf(word)[0].word, word]));
 const GAPS = [' ', ' ', ' ', ' ', ', ', '-', '  ', '.\n'];
-const NUMBERS = ['-1', '2.5', '1.50', '1e1', '-0', '-0.25'];
+const NUMBERS = ['-1', '2.5', '1.50', '1e1', '-0', '-0.25', '0.001', '256', '-70000', '4294967297'];
 const PLACES = [
   [13.4, 52.5],
   [179.99, 0],

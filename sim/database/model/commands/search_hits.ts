@@ -1,18 +1,21 @@
 /** The reply of FT.SEARCH. */
-import type { Expected } from '../reply.ts';
-import { Matcher } from '../reply.ts';
+import { describe, type Expected, Matcher, matches, Refusal } from '../reply.ts';
 import type { Words } from '../syntax.ts';
+import { expanded } from './json_paths.ts';
+import { parseJson } from './json_values.ts';
 import { Columns } from './search_columns.ts';
 import { BAD_QUERY } from './search_match.ts';
 import { numberOf, Reader } from './search_options.ts';
 import { pageOf, pairsInAnyOrder, sorted } from './search_pages.ts';
 import type { Scan } from './search_scan.ts';
 import { fieldNamed } from './search_schema.ts';
+import { explanationOf } from './search_scores.ts';
 import { type Hit, Selection } from './search_selection.ts';
-import { about, compared, type Plain, UNDECIDED } from './search_values.ts';
+import { about, compared, type Plain, UNDECIDED, unlessUndecided } from './search_values.ts';
 import { marked, marksIn } from './search_words.ts';
 
 const PAGE = 10;
+const NEEDS_RESP3 = new Refusal('only supported with RESP3');
 
 /** @param words Those after the index's name. */
 export function searchReply(found: Scan, [query, ...words]: Words): Expected {
@@ -27,6 +30,7 @@ export function searchReply(found: Scan, [query, ...words]: Words): Expected {
     if (
       definition.on === 'JSON' ||
       definition.options.NOHL ||
+      definition.options.NOOFFSETS ||
       !FIELDS.every((name) => isKnown(name) || RETURN?.includes(name))
     )
       throw BAD_QUERY;
@@ -45,7 +49,8 @@ export function searchReply(found: Scan, [query, ...words]: Words): Expected {
         : compared(columns.sortKey(hit.document, sortBy) ?? null);
     const { PAYLOAD_FIELD } = definition.options;
     const shown: Expected[] = [hit.document.stored.key];
-    if (WITHSCORES) shown.push(about(hit.score).shown);
+    const score = about(hit.score).shown;
+    if (WITHSCORES) shown.push(options.EXPLAINSCORE ? [score, explanationOf(hit.score)] : score);
     if (options.WITHPAYLOADS)
       shown.push((PAYLOAD_FIELD && columns.stored(hit.document, PAYLOAD_FIELD[0])) ?? null);
     if (options.WITHSORTKEYS) shown.push(sortBy === undefined ? null : sortKeyOf(order));
@@ -57,6 +62,16 @@ export function searchReply(found: Scan, [query, ...words]: Words): Expected {
   const count = Math.max(0, Math.min(limit, total - offset));
   const countsAll = limit === 0 || options.WITHCOUNT || (!options.WITHOUTCOUNT && dialect < 4);
   return pageOf([countsAll ? total : count], sorted(rows, [options.DESC !== undefined]), offset, count);
+}
+
+/** With FORMAT EXPAND, which needs RESP3. The model does not know a request's protocol, so it takes that refusal too. */
+export function expandedReply(found: Scan, words: Words): Expected {
+  if (found.index.definition.on !== 'JSON') throw BAD_QUERY;
+  const page = unlessUndecided(() => searchReply(found, words));
+  return new Matcher(
+    () => describe(page),
+    (reply) => matches(page, reply) || matches(NEEDS_RESP3, reply),
+  );
 }
 
 function sortKeyOf(order: Plain): Expected {
@@ -98,6 +113,8 @@ function fieldsOf({ document, distance }: Hit, selection: Selection, columns: Co
     else if (text !== undefined) pairs.set(name, shownOf(source, text));
   }
   if (RETURN) return [...pairs].flat(1);
-  for (const [name, text] of columns.whole(document)) pairs.set(name, shownOf(name, text));
+  const isExpanded = options.FORMAT?.[0] === 'EXPAND';
+  for (const [name, text] of columns.whole(document))
+    pairs.set(name, isExpanded ? expanded(parseJson(text), { has: () => false }) : shownOf(name, text));
   return pairsInAnyOrder([...pairs]);
 }

@@ -35,6 +35,7 @@ export function hybridReply(found: Scan, words: Words): Expected {
   const { K, RADIUS } = reader.take('KNN') || reader.take('RANGE') ? counted() : {};
   const [filter = '*', vectorAlias, method] = ['FILTER', ALIAS, 'COMBINE'].map((name) => reader.after(name));
   const fusion = method === undefined ? {} : counted();
+  const scoreAlias = method && reader.after(ALIAS);
   const { steps, options } = parseSteps(reader);
   const window = numberOf(fusion.WINDOW, DEFAULTS.WINDOW);
   const count = RADIUS ? window : Math.min(window, numberOf(K, DEFAULTS.K));
@@ -69,8 +70,12 @@ export function hybridReply(found: Scan, words: Words): Expected {
       count,
     ),
   ];
-  const showsScore = !hasLoad || steps.some((step) => step.is === 'loaded' && step.source === '__score');
-  const lines = fused(sides, fusion, [textAlias, vectorAlias], showsScore);
+  const loadsScore = steps.some((step) => step.is === 'loaded' && step.source === '__score');
+  const scoreNames = [
+    ...(loadsScore ? ['__score'] : []),
+    ...(scoreAlias || !hasLoad ? [scoreAlias ?? '__score'] : []),
+  ];
+  const lines = fused(sides, fusion, [textAlias, vectorAlias], scoreNames);
   const { total, rows, ...page } = runSteps(all, lines, [true], byText);
   const results = pageOf([], rows.map(shownLine), page.offset, page.count);
   return ['total_results', total, 'results', results, 'warnings', [], 'execution_time', ANYTHING];
@@ -91,7 +96,7 @@ function fused(
   sides: readonly Placed[][],
   fusion: Options,
   aliases: readonly (string | undefined)[],
-  showsScore: boolean,
+  scoreNames: Words,
 ): Line[] {
   const sums = new Map<Document, { least: number; most: number; columns: Map<string, Value> }>();
   for (const [side, placed] of sides.entries())
@@ -110,8 +115,8 @@ function fused(
     }
   const isRanked = sums.values().every(({ least, most }) => least === most);
   return [...sums].map(([document, { least, most, columns }]) => {
-    if (showsScore)
-      columns.set('__score', least === most ? about(least) : new Loose(numeral(least - 1e-9, most + 1e-9)));
+    for (const name of scoreNames)
+      columns.set(name, least === most ? about(least) : new Loose(numeral(least - 1e-9, most + 1e-9)));
     return { document, columns, rank: isRanked ? [least] : [] };
   });
 }

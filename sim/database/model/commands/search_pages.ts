@@ -6,6 +6,8 @@ export interface Ranked {
   readonly rank: readonly Plain[];
 }
 
+const RESULT_PARTS = ['id', 'score', 'payload', 'sortkey', 'extra_attributes'];
+
 /** Null comes last in both directions. */
 export function sorted<Row extends Ranked>(rows: readonly Row[], isDescending: readonly boolean[]): Row[] {
   return rows.toSorted(({ rank: one }, { rank: other }) => {
@@ -51,6 +53,7 @@ export function pageOf(
   return new Matcher(
     () => `${describe([...head, ...page.flatMap(({ shown }) => shown)])}, ties in any order`,
     test,
+    `${Math.min(page.length, 3)} ${page.length < rows.length}`,
   );
 }
 
@@ -69,7 +72,9 @@ export function pairsInAnyOrder(pairs: readonly (readonly [string, Expected])[])
 /** Gives a RESP3 reply of FT.SEARCH or FT.AGGREGATE, whose maps are flat already, the shape that it has in RESP2. */
 export function resultsAsResp2(reply: readonly Reply[]): Reply {
   const { total_results, results } = Object.fromEntries(groupsOf(reply, 2));
-  const partsOf = (result: Reply[]): Reply[] =>
-    groupsOf(result, 2).flatMap(([name, value]) => (name === 'values' ? [] : [value]));
+  const partsOf = (result: Reply[]): Reply[] => {
+    const parts = Object.fromEntries(groupsOf(result, 2));
+    return RESULT_PARTS.flatMap((name) => (name in parts ? [parts[name]] : []));
+  };
   return Array.isArray(results) ? [total_results, ...results.flatMap(partsOf)] : reply;
 }

@@ -6,7 +6,7 @@ import { numberOf } from './search_options.ts';
 import { type Definition, type Field, fieldNamed, type SearchIndex } from './search_schema.ts';
 import { type Shape, shapeOf } from './search_shapes.ts';
 import { decoded, encoded, folded, isText, STEMMERS, termsOf, tokensOf } from './search_text.ts';
-import { numberIn, type Value } from './search_values.ts';
+import { numberIn, UNDECIDED, type Value } from './search_values.ts';
 import { dimensionsOf, typeOf, vectorOf } from './search_vectors.ts';
 
 /** What a field has indexed. A place and a vector are lists of numbers. */
@@ -38,11 +38,18 @@ export interface Document {
   length: number;
 }
 
+/** A key with a value that does not fit its field. */
+interface Skipped {
+  readonly key: string;
+  readonly field: Field;
+}
+
 export interface Scan {
   readonly index: SearchIndex;
   readonly documents: readonly Document[];
-  /** The keys that have a value which does not fit its field. */
-  readonly skipped: readonly string[];
+  readonly skipped: readonly Skipped[];
+  /** The fields of FT.ALTER for which the index may still have to read its documents. A query waits only for those that it names. */
+  readonly unread: readonly Field[];
 }
 
 /** Other families write `T`, `N` and `W` too. */
@@ -53,18 +60,25 @@ export const PATHS = {
 
 const TAG_BYTES_MAX = 4096;
 const POSITIONS_BETWEEN_TEXTS = 99;
-const known = new WeakMap<Definition, WeakMap<Stored, Document | 'skipped' | null>>();
+const known = new WeakMap<Definition, WeakMap<Stored, Document | Skipped | null>>();
 
-export function scan(index: SearchIndex, records: readonly Stored[]): Scan {
+export function scan(index: SearchIndex, records: readonly Stored[], unread = index.definition.added): Scan {
   const { definition } = index;
   const own = known.getOrInsertComputed(definition, () => new WeakMap());
-  const [documents, skipped]: [Document[], string[]] = [[], []];
+  const [documents, skipped]: [Document[], Skipped[]] = [[], []];
   for (const stored of records) {
     const found = own.getOrInsertComputed(stored, () => documentOf(definition, stored));
-    if (found === 'skipped') skipped.push(stored.key);
-    else if (found !== null) documents.push(found);
+    if (found === null) continue;
+    if ('field' in found) skipped.push(found);
+    else documents.push(found);
   }
-  return { index, documents, skipped };
+  return { index, documents, skipped, unread };
+}
+
+/** A key stays a document until the index finds that a new field does not fit it. @throws UNDECIDED */
+export function documentsOf({ documents, skipped, unread }: Scan): readonly Document[] {
+  if (skipped.some(({ field }) => unread.includes(field))) throw UNDECIDED;
+  return documents;
 }
 
 /** Whether an index of the last release takes it for a document, though it is none. */
@@ -86,7 +100,7 @@ export function jsonText(json: Json): string {
 }
 
 /** Null if the index does not cover the key. */
-function documentOf(definition: Definition, stored: Stored): Document | 'skipped' | null {
+function documentOf(definition: Definition, stored: Stored): Document | Skipped | null {
   const { on, prefixes, options, fields } = definition;
   if (!prefixes.some((prefix) => stored.key.startsWith(prefix))) return null;
   const select = on === 'HASH' ? selectorOfHash(stored) : selectorOfJson(stored);
@@ -110,7 +124,7 @@ function documentOf(definition: Definition, stored: Stored): Document | 'skipped
   };
   for (const field of fields) {
     const indexed = indexedOf(field, select(field.path), on);
-    if (indexed === null) return 'skipped';
+    if (indexed === null) return { key: stored.key, field };
     document.fields[field.name] = indexed;
   }
   addWords(document, definition);

@@ -15,8 +15,8 @@ export interface Definition {
   readonly stopWords: readonly string[];
   readonly options: Options;
   readonly fields: readonly Field[];
-  /** The model does not know when the index has read its documents again. */
-  readonly isAltered?: true;
+  /** Those of `fields` that FT.ALTER has added. */
+  readonly added: readonly Field[];
 }
 
 /** By a group's name, its words. */
@@ -33,6 +33,8 @@ export interface SearchIndex {
 const STOP_WORDS =
   'a an and are as at be but by for if in into is it no not of on or such that the their then there these they this to was will with';
 
+const UNSTORED = /^(ASYNC|NOSCOREIDX|INDEXALL)$/;
+
 /** @param words Those after the index's name. */
 export function definitionOf(words: readonly string[]): Definition {
   const reader = new Reader(words);
@@ -43,6 +45,7 @@ export function definitionOf(words: readonly string[]): Definition {
     stopWords: options.STOPWORDS ?? STOP_WORDS.split(' '),
     options,
     fields: fieldsOf(reader),
+    added: [],
   };
 }
 
@@ -60,6 +63,7 @@ export function fieldsOf(reader: Reader): Field[] {
 export function settingsOf({ options, fields }: Definition): string {
   const listed = (own: Options, defaults: Options): string[] =>
     Object.entries({ ...defaults, ...own })
+      .filter(([name]) => !UNSTORED.test(name))
       .map(([name, words]) => `${name} ${words}`)
       .sort();
   return JSON.stringify([

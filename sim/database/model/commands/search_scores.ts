@@ -1,4 +1,5 @@
 /** Redis' scoring functions. Only words score, and a query that is `*` alone, as a word that each document has once. */
+import { Matcher } from '../reply.ts';
 import { type Match, positionsOf } from './search_match.ts';
 import { numberOf, type Options } from './search_options.ts';
 import { type Document, type Scan, shownText } from './search_scan.ts';
@@ -86,4 +87,52 @@ function hamming(one: string | undefined, other: string | null | undefined): num
   if (!one || one.length !== other?.length) return 0;
   const bits = [...one].map((_byte, at) => (one.charCodeAt(at) ^ other.charCodeAt(at)).toString(2)).join('');
   return 1 / (1 + bits.replaceAll('0', '').length);
+}
+
+/** The first line of EXPLAINSCORE, by the scorer, and the score that its numbers give. */
+const FORMULAS: readonly (readonly [RegExp, (...numbers: number[]) => number])[] = [
+  [
+    /^Final (?:BM25|TFIDF) : words \w+ (\S+) \* document score (\S+)(?: \/ norm (\S+))?(?: \/ slop (\S+))?$/,
+    (sum, own, norm = 1, slop = 1) => (sum * own) / norm / slop,
+  ],
+  [
+    /^Final Normalized BM25 : tanh\(stretch factor 1\/(\d+) \* Final BM25 (\S+)\)$/,
+    (factor, score) => Math.tanh(score / factor),
+  ],
+  [
+    /^Final BM25STD.NORM: \S+ = Original Score: (\S+) \/ Max Score: (\S+)$/,
+    (score, most) => score / (most || 1),
+  ],
+  [/^(?:Document's score is|Document .* is|Irrelevant token -> score is) (\S+)$/, (score) => score],
+  [/^Payloads provided to scorer vary in length$/, () => 0],
+  [/^String length is \d+\. Bit count is (\d+)\. /, (bits) => 1 / (1 + bits)],
+  [/^(?:DISMAX |\()?(\S+) = Weight /, (score) => score],
+];
+
+/** It shows two decimals, so each of its numbers stands for a range. */
+export function explanationOf(score: number): Matcher {
+  const gives = (line: string): boolean =>
+    FORMULAS.some(([pattern, compute]) => {
+      const texts = pattern.exec(line)?.slice(1);
+      if (texts === undefined) return false;
+      const corners = texts.reduce<(number | undefined)[][]>(
+        (lists, text) =>
+          lists.flatMap((list) =>
+            (text?.includes('.') ? [-0.0051, 0.0051] : [0]).map((by) => [
+              ...list,
+              text === undefined ? text : Math.max(0, Number(text) + by),
+            ]),
+          ),
+        [[]],
+      );
+      const scores = corners.map((numbers) => compute(...(numbers as number[])));
+      return (
+        score >= Math.min(...scores) - 1e-6 &&
+        (score <= Math.max(...scores) + 1e-6 || line.endsWith('Max Score: 0.00'))
+      );
+    });
+  return new Matcher(
+    () => `how ${score} comes about`,
+    (reply) => gives(`${Array.isArray(reply) ? reply[0] : reply}`),
+  );
 }

@@ -12,8 +12,8 @@ import {
   type Query,
   withParts,
 } from './search_query.ts';
-import type { Document, Scan } from './search_scan.ts';
-import { type Definition, fieldNamed } from './search_schema.ts';
+import { type Document, documentsOf, type Scan } from './search_scan.ts';
+import { type Definition, type Field, fieldNamed } from './search_schema.ts';
 import { scoresOf } from './search_scores.ts';
 import { HAN } from './search_text.ts';
 import { isAbout, UNDECIDED } from './search_values.ts';
@@ -67,7 +67,7 @@ export class Selection {
    */
   hits(scores: 'asked' | 'for-order' | 'none'): Hit[] {
     const { INKEYS } = this.options;
-    const matched = this.found.documents.flatMap((document) => {
+    const matched = documentsOf(this.found).flatMap((document) => {
       const match = (INKEYS?.includes(document.stored.key) ?? true) ? this.#test?.(document) : null;
       // As in Redis, INKEYS is one more conjunction around the query.
       return match
@@ -91,17 +91,14 @@ export class Selection {
 
   #scores(matched: readonly [Document, Match][], scores: 'asked' | 'for-order'): number[] {
     const { found, options } = this;
-    const { isAltered, options: ofIndex } = found.index.definition;
-    if (this.clause.is !== 'all' || this.nearest !== null) return scoresOf(found, matched, options);
-    if (scores === 'for-order' && (options.SCORER?.[0] ?? 'BM25STD') === 'BM25STD')
+    const { fields, options: ofIndex } = found.index.definition;
+    const isAll = this.clause.is === 'all' && this.nearest === null;
+    if (isAll && scores === 'for-order' && (options.SCORER?.[0] ?? 'BM25STD') === 'BM25STD')
       return ofIndex.SCORE_FIELD ? matched.map(([{ score }]) => score) : [];
-    // The query names no new field, so it does not wait until the documents have their new lengths.
-    if (isAltered) throw UNDECIDED;
-    return scoresOf(
-      found,
-      matched.map(([document]) => [document, null]),
-      options,
-    );
+    // A query that names no new text does not wait until the documents have their new lengths.
+    const isText = ({ type }: Field): boolean => type === 'TEXT';
+    if (found.unread.some(isText) && (isAll || fields.filter(isText).length > 1)) throw UNDECIDED;
+    return scoresOf(found, isAll ? matched.map(([document]) => [document, null]) : matched, options);
   }
 }
 

@@ -76,7 +76,9 @@ export function areRelated(own: Shape, relation: string, asked: Shape, system: '
   const met = asked.filter((_place, at) => own[at] !== 'outside');
   const overlap = own.some((place, at) => place === 'inside' && asked[at] === 'inside');
   const isDecided = relation === 'WITHIN' ? met.includes('outside') : overlap;
-  if (system === 'sphere' && !isDecided && met.includes('boundary')) throw UNDECIDED;
+  const touches =
+    met.includes('boundary') || own.some((place, at) => place === 'boundary' && asked[at] === 'inside');
+  if (system === 'sphere' && !isDecided && touches) throw UNDECIDED;
   return relation === 'WITHIN'
     ? overlap && !met.includes('outside')
     : met.some((place) => place !== 'outside');

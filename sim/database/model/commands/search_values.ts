@@ -1,9 +1,23 @@
 /** The values of a search's columns, their order, and how a reply shows them. */
-import { type Expected, Matcher } from '../reply.ts';
+import { ErrorReply, type Expected, Matcher } from '../reply.ts';
 import { folded } from './search_text.ts';
 
 /** Thrown where ties or rounding allow more answers than the model lists. Any answer but an error then passes. */
 export const UNDECIDED = Symbol('undecided');
+
+const ANY_ANSWER = new Matcher(
+  () => 'no error',
+  (reply) => !(reply instanceof ErrorReply),
+);
+
+export function unlessUndecided(answer: () => Expected): Expected {
+  try {
+    return answer();
+  } catch (error) {
+    if (error !== UNDECIDED) throw error;
+    return ANY_ANSWER;
+  }
+}
 
 export type Plain = null | number | string | readonly Value[];
 export type Value = Plain | Caseless | Whole | Loose;

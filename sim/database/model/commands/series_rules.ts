@@ -42,7 +42,14 @@ export function createRule(args: Arguments, db: Database): Expected {
   if (liveRulesOf(db, to, target).length > 0) throw new Refusal('the destination key already has a dst rule');
   if (ruleInto(db, to, target)) throw new Refusal('the destination key already has a src rule');
   const buckets = { bucketMs: args.number('bucketMs'), alignMs: args.number('alignMs', 0) };
-  const rule = { ...buckets, target: to, aggregator: args.one('aggregator'), openMs: null, openValues: [] };
+  const rule = {
+    ...buckets,
+    target: to,
+    aggregator: args.one('aggregator'),
+    openMs: null,
+    openValues: [],
+    madeAfterMs: source.samples.at(-1)?.[0] ?? -1,
+  };
   putSeries(db, from, { ...source, source: null, rules: [...liveRulesOf(db, from, source), rule] });
   putSeries(db, to, { ...target, source: from, rules: [] });
   return 'OK';
@@ -121,6 +128,7 @@ function reopened(series: Series, rule: Rule): Rule {
     ...rule,
     openMs: series.samples.length > 0 ? startOf(lastMs, rule) : null,
     openValues: valuesAround(series, lastMs, rule),
+    hasOlderSamples: rule.hasOlderSamples || startOf(lastMs, rule) <= rule.madeAfterMs,
   };
 }
 

@@ -55,7 +55,7 @@ export const FILTERS: Readonly<Record<string, (n: number) => boolean>> = {
   '!(.n - 1) || 0 - .n <= -3': (n) => n === 1 || n >= 3,
   '.n * ("10" > "9") * ("b" > "ab") * ("a" != "A") >= 2': (n) => n >= 2,
   '.n + true - false + ("x" == 0) == 4': (n) => n === 2,
-  '(.n + 0) in [1, "x", 2.5e0] and "bc" in "abc" and not ("d" in ["a", "b"])': (n) => n === 0 || n === 1,
+  '(.n + 0) in [1, "x", 2.5e0] and "bc" in "abc" and not ("d" in ["a", "b"])': (n) => [0, 1, 2.5].includes(n),
   '.n > 0 or .missing': () => false,
 };
 

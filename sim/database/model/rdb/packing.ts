@@ -133,9 +133,13 @@ export function cbor(value: Json, order: number): string {
       ? bigEndian(32 * major + count, 1)
       : count < 256
         ? bigEndian(32 * major + 24, 1) + bigEndian(count, 1)
-        : bigEndian(32 * major + 26, 1) + bigEndian(count, 4);
+        : count < 2 ** 32
+          ? bigEndian(32 * major + 26, 1) + bigEndian(count, 4)
+          : bigEndian(32 * major + 27, 1) + bigEndian(count, 8);
   const tagged = (tag: number, bytes: string): string => head(6, tag) + head(2, bytes.length) + bytes;
-  const floatBytes = order < 3 ? 4 : 8;
+  const isShort = (item: Json): boolean => Number.isInteger(4 * Number(item)) && Math.abs(Number(item)) < 1e5;
+  const floatBytes =
+    order < 3 && [value].flat().every((item) => !(item instanceof Real) || isShort(item)) ? 4 : 8;
   if (value === null || typeof value === 'boolean') return value === null ? '\xf6' : value ? '\xf5' : '\xf4';
   if (typeof value === 'number') return value < 0 ? head(1, -1 - value) : head(0, value);
   if (typeof value === 'string') return head(3, value.length) + value;

@@ -1,8 +1,8 @@
 /** Makes the requests that earlier releases logged. */
-import { withoutAnswers } from '../../src/kinds/json/command_parts.ts';
-import { decodeRequest, encodeRequest } from '../../src/kv/operations/request_codec.ts';
-import type { Request } from '../../src/kv/requests/request.ts';
-import '../../src/migrate/index.ts';
+import { withoutAnswers } from '../../../src/kinds/json/command_parts.ts';
+import { decodeRequest, encodeRequest } from '../../../src/kv/operations/request_codec.ts';
+import type { Request } from '../../../src/kv/requests/request.ts';
+import '../../../src/migrate/index.ts';
 
 /** The peer revision from which a tag has its `-v2`. */
 const SINCE: readonly [RegExp, number][] = [
