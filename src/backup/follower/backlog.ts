@@ -51,10 +51,15 @@ export class Backlog {
       this.#logs.set(group, new Stretches(numbers, read, aheadBytes));
       if (!replay.groups.has(group)) this.#unborn.add(group);
     }
-    for (const group of replay.groups.keys())
-      for (const [txn, { home }] of this.#shard(group)?.intents ?? [])
+    // Sorted, since a restart loads the groups and their intents in another order.
+    for (const group of [...replay.groups.keys()].sort((a, b) => a - b)) {
+      const intents = [...(this.#shard(group)?.intents ?? [])].sort(
+        ([, a], [, b]) => a.revision - b.revision,
+      );
+      for (const [txn, { home }] of intents)
         if (this.#shard(groupOfShard(home))?.decisions.has(txn))
           this.#lacking.getOrInsert(txn, new Set()).add(group);
+    }
   }
 
   /** The same log always gives the same whole states. */
