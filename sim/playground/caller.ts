@@ -56,7 +56,7 @@ export class Caller {
   }
 
   call(node: number, words: readonly Uint8Array[], done: (outcome: Outcome) => void): void {
-    const { world, patienceMs } = this.#options;
+    const { world, checker, patienceMs } = this.#options;
     const old = this.#connections.get(node);
     // A process may die without a word to its clients. A command on such a connection would be lost.
     if (old !== undefined && old.generation !== world.machine(node).process.generation)
@@ -64,6 +64,7 @@ export class Caller {
     const connection = this.#connections.get(node) ?? this.#connect(node);
     const isSubscription = SUBSCRIPTION.test(fromUtf8(words[0]));
     const request = { operation: this.#invoke(connection, words), isSubscription, done };
+    if (request.operation !== null) checker.receivers.set(request.operation.id, node);
     connection.waiting.push(request);
     connection.socket.write(encodeCommand(words));
     world.scheduler.after(patienceMs * 1000, () => {

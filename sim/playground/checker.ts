@@ -21,6 +21,8 @@ const STATES_MAX = 50_000;
 
 export class Checker {
   readonly history = new History();
+  /** The node to which each operation was sent, by the operation's id. */
+  readonly receivers = new Map<number, number>();
   /** For each key, the time from which it is not checked. */
   readonly #uncheckedSinceUs = new Map<string, number>();
   #allUncheckedSinceUs = Number.POSITIVE_INFINITY;
@@ -85,18 +87,20 @@ export class Checker {
     const verdict = checkLinearizability(operations, { statesMax: STATES_MAX });
     if (verdict.ok === null) this.#undecidedKeys.add(key);
     else this.#undecidedKeys.delete(key);
-    return verdict.ok === false ? explain(verdict.operations) : null;
+    return verdict.ok === false ? explain(verdict.operations, this.receivers) : null;
   }
 }
 
 /** @param prefix The shortest history that is not linearizable. It ends with the wrong answer. */
-function explain(prefix: readonly Operation[]): Violation {
+function explain(prefix: readonly Operation[], receivers: ReadonlyMap<number, number>): Violation {
   const operations = fewestOperations(prefix);
   const answer = wrongAnswerIn(operations);
   const client = answer?.client === VISITOR ? 'You' : `Client ${answer?.client}`;
+  const receiver = answer && receivers.get(answer.id);
+  const node = receiver === undefined ? null : `node ${receiver}`;
   return {
     check: 'linearizability',
-    message: describeWrongAnswer('linearizability', operations, { client, node: null }),
+    message: describeWrongAnswer('linearizability', operations, { client, node }),
     operations,
     atUs: answer?.returnedAt ?? 0,
   };

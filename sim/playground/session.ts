@@ -12,6 +12,7 @@ import type { Failure } from '../database/world/result.ts';
 import type { Lane, RunRecord } from '../report/record.ts';
 import type { Action, TimedAction } from './actions.ts';
 import { Cluster } from './cluster.ts';
+import { keepLanes } from './keep_lanes.ts';
 import { ACTIONS_MAX, EVENTS_MAX, LINK_CHARACTERS_MAX, SESSION_US_MAX } from './limits.ts';
 import { formatLink, type Link } from './link.ts';
 import { switchBug } from './planted_bug.ts';
@@ -141,7 +142,11 @@ export class Session {
       operations: checker.history.operations(),
     });
     const spans = record.spans.filter(({ kind }) => kind !== 'phase');
-    return { ...record, spans, lanes: record.lanes.map(nameVisitor) };
+    const nodes = this.cluster.nodes();
+    const hasTyped = this.cluster.prompt.exchanges.length > 0;
+    return keepLanes({ ...record, spans, lanes: record.lanes.map(nameVisitor) }, ({ kind, number }) =>
+      kind === 'node' ? nodes.includes(number) : number !== VISITOR || hasTyped,
+    );
   }
 
   /** Returns false if the session ended before this time. */

@@ -10,6 +10,8 @@ import type { Exchange } from './prompt.ts';
 
 export interface Step {
   readonly text: string;
+  /** Replaces the text once the step has happened, if it can end in several ways. */
+  readonly outcome?: (cluster: Cluster, cast: Cast) => string;
   /** The node that the story is about from this step on. Undefined leaves the choice to the script. */
   readonly subject?: (cluster: Cluster, cast: Cast) => number | undefined;
   /** The story's node is meant to be down or cut off while this step is awaited. */
@@ -102,7 +104,9 @@ const PARTITION: Story = {
     {
       text: 'It still takes a write, but cannot commit it: the entry stays dashed.',
       isWithoutNode: true,
-      hasHappened: (cluster, { node, term, lastIndex }) => cluster.termAt(node, lastIndex + 1) === term,
+      hasHappened: (cluster, cast) =>
+        lonelyWrite(cluster, cast) !== undefined &&
+        cluster.termAt(cast.node, cast.lastIndex + 1) === cast.term,
       turn: (cluster, cast) => {
         if (cluster.shards > 1)
           return 'After a split, writes go to the shards’ logs, which this story does not follow.';
@@ -125,9 +129,25 @@ const PARTITION: Story = {
       always: ({ node }) => ({ kind: 'rejoin', node }),
     },
     {
-      text: 'The new leader’s entries replace the dashed ones. No client was told OK for those, so nothing is lost.',
+      text: 'The new leader’s entries replace the dashed ones.',
       hasHappened: (cluster, { node, term, lastIndex }) =>
         cluster.isCaughtUp(node) && (cluster.termAt(node, lastIndex + 1) ?? term) > term,
+    },
+    {
+      text: 'You learn what became of your write.',
+      hasHappened: (cluster, cast) => {
+        const reply = lonelyWrite(cluster, cast)?.reply ?? null;
+        return reply === 'OK' || (reply !== null && noteRead(cluster, cast) !== null);
+      },
+      outcome: (cluster, cast) => {
+        if (lonelyWrite(cluster, cast)?.reply === 'OK')
+          return 'Your write was retried under the new leader. You were told OK only after it had committed there.';
+        return noteRead(cluster, cast) === '"lonely"'
+          ? 'Your write got no OK, yet a read found it: an unknown outcome can go either way.'
+          : 'Your write got no OK, and a read did not find it. Nothing acknowledged is lost.';
+      },
+      afterMs: 300,
+      act: (_cast, leader) => ({ kind: 'type', node: leader, text: 'GET note' }),
     },
   ],
 };
@@ -158,7 +178,7 @@ const TORN_LOG: Story = {
       always: ({ node }) => ({ kind: 'start', node }),
     },
     {
-      text: 'A checksum exposes the torn entry, which was never acknowledged. It is cut off.',
+      text: 'A checksum exposes the torn entry, which this node never confirmed. It is cut off.',
       hasHappened: (cluster, cast) => hasLogged(cluster, cast, 'log-torn-tail-cut'),
       turn: (cluster, { node }) =>
         cluster.view(node).state === 'up' ? 'This start found no torn bytes in the log.' : null,
@@ -300,6 +320,19 @@ function typed(cluster: Cluster, { previousUs }: Cast, pattern: RegExp): Exchang
   return cluster.prompt.exchanges.findLast(
     ({ atUs, command }) => atUs >= previousUs && pattern.test(command ?? ''),
   );
+}
+
+/** The write that the leader got after it was cut off. */
+function lonelyWrite(cluster: Cluster, { node, beganUs }: Cast): Exchange | undefined {
+  return cluster.prompt.exchanges.find(
+    (one) => one.atUs >= beganUs && one.node === node && one.command === 'SET note lonely',
+  );
+}
+
+/** Null until a read has returned a value or nil. */
+function noteRead(cluster: Cluster, cast: Cast): string | null {
+  const reply = typed(cluster, cast, /^GET note$/)?.reply ?? '';
+  return /^("|\(nil\))/.test(reply) ? reply : null;
 }
 
 function doorRead(cluster: Cluster, { node, previousUs }: Cast): string | null {

@@ -17,6 +17,8 @@ const OTHER_COURSE = 'Your actions have changed the course, so the next step doe
 export class Storyteller {
   /** The time of each step that has happened. */
   readonly stepTimesUs: number[] = [];
+  /** The sentence of each step, which for one that has happened tells how. */
+  readonly texts: string[];
   /** When the last step happened, or the story took another turn. */
   endedUs: number | null = null;
   readonly #story: Story;
@@ -30,6 +32,7 @@ export class Storyteller {
   constructor(story: Story, cluster: Cluster) {
     this.#story = story;
     this.#cluster = cluster;
+    this.texts = story.steps.map(({ text }) => text);
   }
 
   /** Why the story waits or has ended early, or null. */
@@ -53,6 +56,7 @@ export class Storyteller {
         if (turn !== null) this.#end(turn);
         break;
       }
+      this.texts[this.stepTimesUs.length] = step.outcome?.(cluster, cast) ?? step.text;
       this.stepTimesUs.push(this.#nowUs);
       this.#actedUs = Number.NEGATIVE_INFINITY;
       cast.previousUs = this.#nowUs;

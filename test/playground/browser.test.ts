@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { CHROMIUM, isReadable, launchChromium } from '../chromium.ts';
+import { CHROMIUM, isReadable, launchChromium, textsOn, watchCanvases } from '../chromium.ts';
 import { FIREFOX, textInFirefox } from '../firefox.ts';
 import { IS_LONG } from '../long.ts';
 import { scratchFolder } from '../scratch_folder.ts';
@@ -95,6 +95,7 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
     expect(address).not.toBe('');
     page = await browser.newPage({ viewport: { width: 1280, height: 720 } });
     page.setDefaultTimeout(PATIENCE_MS);
+    await watchCanvases(page);
     page.on('pageerror', (error) => problems.push(error.message));
     page.on('console', (message) => message.type() === 'error' && problems.push(message.text()));
     page.on('request', (request) => {
@@ -136,7 +137,7 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
     expect(output).toContain(`hash ${hash}\n`);
     if (story === 'stale-read') {
       const verdict = await page.innerText('#verdict.failed #verdict-text');
-      expect(verdict).toMatch(/^You read door = "open" at .*, but "locked" was acknowledged/);
+      expect(verdict).toMatch(/^You read door = "open" from node 2 at .*, but "locked" was acknowledged/);
       expect(output).toContain(`failed: linearizability: ${verdict}`);
     } else expect(await page.innerText('#verdict')).toContain('all is correct');
     expect(code).toBe(story === 'stale-read' ? 1 : 0);
@@ -235,6 +236,16 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
     expect(await page.locator('.card:has(.shard)').count()).toBe(5);
   });
 
+  it('labels a wrong read in the lane of its client, on a phone', async () => {
+    onTestFinished(() => page.setViewportSize({ width: 1280, height: 720 }));
+    await page.setViewportSize({ width: 360, height: 740 });
+    await open('v1/stale-read/t=5/bug=reads-of-a-follower-unasked');
+    const texts = await textsOn(page, '#strip');
+    const [, y] = [...texts].find(([text]) => text.startsWith('get door → ')) ?? [];
+    // It is the last lane.
+    expect(y).toBeGreaterThan(Number(texts.get('you')) - 10);
+  });
+
   it('shows the reply to GET after MONITOR, also from a restarted node, and accuses nobody', async () => {
     await open('v1/free/t=2/1,type,1,SET%20a%201/1.3,kill,1/1.4,start,1');
     await page.selectOption('#speed', 'real time');
@@ -263,6 +274,19 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
     expect(await layoutProblems()).toEqual([]);
   });
 
+  it.each([
+    ['t=5.44502/5.11502,rejoin,3', 'OK', 'You were told OK only after it had committed'],
+    ['t=6.5', '(nil)', 'Your write got no OK, and a read did not find it'],
+  ])('says what became of the write in the partition at %s', async (link, reply, outcome) => {
+    await open(`v1/partition/seed=1/${link}`);
+    await page.locator('#steps .coming').waitFor({ state: 'detached' });
+    expect(await page.locator('#events samp').last().innerText()).toBe(reply);
+    expect(await page.locator('#steps li', { hasText: 'OK' }).allInnerTexts()).toEqual([
+      expect.stringContaining(outcome),
+    ]);
+    expect(await layoutProblems()).toEqual([]);
+  });
+
   it('keeps the actions and the moment when the bug is switched', async () => {
     const actions = '1,type,3,SET%20a%201/1.5,isolate,2/1.5,type,3,SET%20a%202/1.7,type,2,GET%20a';
     await open(`v1/free/t=3/${actions}`);
@@ -270,7 +294,7 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
     expect((await rest()).link).toBe(
       `${address}#v1/free/seed=1/t=3/bug=reads-of-a-follower-unasked/${actions}`,
     );
-    expect(await page.innerText('#verdict')).toContain('You read a = "1"');
+    expect(await page.innerText('#verdict')).toContain('You read a = "1" from node 2');
     await page.uncheck('#bug');
     expect((await rest()).link).toBe(`${address}#v1/free/seed=1/t=3/${actions}`);
     expect(await page.innerText('#verdict')).toContain('all is correct');

@@ -33,6 +33,17 @@ function typing(...lines: string[]): Session {
   return play(`v1/free/t=${(15 + 3 * lines.length) / 10}/${actions.join('/')}`);
 }
 
+it.each([
+  ['t=2', 'world,node 1,node 2,node 3,client 1,client 2'],
+  ['t=2/1,add/1.5,type,1,GET%20a', 'world,node 1,node 2,node 3,node 4,client 1,client 2,you'],
+])('the record of %s has lanes only for those who took part', (link, names) => {
+  const { lanes, operations, messages } = play(`v1/free/${link}`).finish(null, 'play');
+  expect(lanes.map(({ name }) => name).join()).toBe(names);
+  const clients = new Set([...lanes.keys()].filter((lane) => lanes[lane].kind === 'client'));
+  expect(new Set(operations.map(({ lane }) => lane))).toEqual(clients);
+  expect(new Set(messages.flatMap(({ to }) => (lanes[to].kind === 'client' ? to : [])))).toEqual(clients);
+});
+
 describe('the guided scenarios', () => {
   it('elect a new leader, whom the old one follows', () => {
     const session = play('v1/election');

@@ -55,6 +55,18 @@ it.each([
   expect(session.remark).toContain(remark);
 });
 
+it.each([
+  ['5.11502,rejoin,3', [/^OK$/], 'You were told OK only after'],
+  ['5.5,rejoin,3/5.6,isolate,3/7.3,rejoin,3', [/may or may not/, /^"lonely"$/], 'no OK, yet a read found it'],
+  ['seed=1', [/unknown outcome/, /^\(nil\)$/], 'no OK, and a read did not find it'],
+])('says what became of the write in partition/%s', (link, replies, outcome) => {
+  const { teller, cluster } = follow(new Session(parseLink(`v1/partition/${link}`)));
+  expect(cluster.prompt.exchanges.map(({ reply }) => reply)).toEqual(
+    replies.map((reply) => expect.stringMatching(reply)),
+  );
+  expect(teller.texts.filter((text) => text.includes('OK'))).toEqual([expect.stringContaining(outcome)]);
+});
+
 it('explains damage to every copy, once and for as long as it lasts', () => {
   const session = new Session(parseLink('v1/free/4,flip,1/4,flip,2/4,flip,3'));
   session.advanceTo(8_000_000);

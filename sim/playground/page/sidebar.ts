@@ -36,8 +36,8 @@ function drawStory({ story, teller, link, remark }: Session): void {
   setText(byId('story-intro'), story.intro);
   const done = teller.stepTimesUs.length;
   const isOver = teller.endedUs !== null;
-  fill(byId('steps'), [link.story, done, isOver], () =>
-    story.steps.slice(0, isOver ? done : undefined).map(({ text }, at) => {
+  fill(byId('steps'), [teller.texts, done, isOver], () =>
+    teller.texts.slice(0, isOver ? done : undefined).map((text, at) => {
       const state = at === done - 1 ? 'done latest' : at < done ? 'done' : 'coming';
       return element('li', { class: state, ...(at === done - 1 && { 'aria-current': 'step' }) }, [text]);
     }),

@@ -8,7 +8,7 @@ import { drawFrame, drawGround, drawRoleNames, drawSpans } from '../../report/pa
 import { drawOperations } from '../../report/page/draw_operations.js';
 import { AXIS_HEIGHT, hit, type Scene, sceneTime, sceneX } from '../../report/page/geometry.js';
 import { buildItems, type Item } from '../../report/page/items.js';
-import { type LaneBox, type Layout, stack } from '../../report/page/layout.js';
+import { isOffending, type LaneBox, type Layout, stack, TAG_LINE_HEIGHT } from '../../report/page/layout.js';
 import { hideTip, showTip } from '../../report/page/tip.js';
 import type { Lane, MessageRecord } from '../../report/record.ts';
 import { NODES_MAX } from '../limits.ts';
@@ -111,7 +111,10 @@ function isDrawn({ fate, from, to, kind, isReply }: MessageRecord, isSplit: bool
 function layOut(lanes: readonly Lane[], items: readonly Item[], nodes: number, room: number): Layout {
   const thinLanes = lanes.filter(({ kind }) => kind !== 'node').length;
   const thinHeight = nodes < NODES_MAX ? THIN_LANE.normal : THIN_LANE.crowded;
-  const nodeHeight = Math.floor((room - thinLanes * thinHeight) / nodes);
+  // There is room for one line of tags at most.
+  const tagged = nodes < NODES_MAX ? items.findLast(isOffending)?.lane : undefined;
+  const tagsHeight = tagged === undefined ? 0 : TAG_LINE_HEIGHT;
+  const nodeHeight = Math.floor((room - thinLanes * thinHeight - tagsHeight) / nodes);
   const rows = new Int16Array(items.length);
   const cuts = items.filter(({ type, lane }) => type === 'span' && lane === 0);
   const cutRows = Math.max(1, stack(cuts, rows));
@@ -119,8 +122,16 @@ function layOut(lanes: readonly Lane[], items: readonly Item[], nodes: number, r
   const boxes = lanes.map(({ kind, number }, lane): LaneBox | null => {
     if (kind === 'node' && number > nodes) return null;
     const height = kind === 'node' ? nodeHeight : thinHeight;
-    const box = { lane, top, height, lifeline: top + height / 2, rowsTop: top + 2, rowHeight: height - 3 };
-    top += height;
+    const box = {
+      lane,
+      top,
+      height: height + (lane === tagged ? tagsHeight : 0),
+      lifeline: top + height / 2,
+      rowsTop: top + 2,
+      rowHeight: height - 3,
+      tagLines: Number(lane === tagged),
+    };
+    top += box.height;
     if (kind !== 'node') return { ...box, rowHeight: box.rowHeight / (kind === 'world' ? cutRows : 1) };
     const lifeline = box.top + Math.min(height - 2, Math.max(NODE_LIFELINE, 0.78 * height));
     return { ...box, lifeline, rowsTop: top - 12, rowHeight: 13 };

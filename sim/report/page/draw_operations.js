@@ -1,7 +1,8 @@
 /** Draws the clients' operations as labelled bars. */
-import { FONT, FONT_BOLD, textInBar, widthOf } from './draw_text.js';
-import { rectOf } from './geometry.js';
+import { FONT, FONT_BOLD, fitText, textInBar, widthOf } from './draw_text.js';
+import { rectOf, sceneY } from './geometry.js';
 import { outcomeText } from './items.js';
+import { TAG_LINE_HEIGHT } from './layout.js';
 
 /**
  * @typedef {import('./geometry.js').Scene} Scene
@@ -12,9 +13,8 @@ import { outcomeText } from './items.js';
 
 /** The label of a narrower bar starts after it. */
 const NARROW_BAR = 24;
-const TAG_HEIGHT = 16;
-/** More would hide the diagram. */
-const TAGS_MAX = 5;
+const TAG_HEIGHT = TAG_LINE_HEIGHT - 2;
+const TAG_GAP = 4;
 
 /**
  * @param {CanvasRenderingContext2D} context
@@ -41,43 +41,50 @@ export function drawOperations(context, scene, palette) {
     rows.set(rect.y, row);
   }
   const unlabelled = [...rows.values()].flatMap((row) => labelOperations(context, scene, palette, row));
-  drawTags(context, scene, palette, unlabelled.sort((a, b) => a.rect.x - b.rect.x).slice(-TAGS_MAX));
+  for (const [lane, bars] of Map.groupBy(unlabelled, ({ item }) => item.lane)) {
+    const box = scene.layout.boxes[lane];
+    if (box !== null) drawTags(context, scene, palette, box, bars);
+  }
 }
 
 /**
- * Labels offending operations below their bars, or above near the lower edge, each on a line where it covers no other tag.
+ * Labels offending operations on the tag lines of their own lane, which fill from the right. A tag lies under its bar if it
+ * can, and otherwise further left. The earliest get none if the lines are full.
  * @param {CanvasRenderingContext2D} context
  * @param {Scene} scene
  * @param {Palette} palette
+ * @param {import('./layout.js').LaneBox} box
  * @param {readonly Bar[]} bars
  */
-function drawTags(context, scene, palette, bars) {
+function drawTags(context, scene, palette, box, bars) {
   context.font = FONT_BOLD;
-  /** @type {Bar['rect'][]} */
+  context.fillStyle = palette.bad;
+  context.strokeStyle = palette.bad;
+  context.lineWidth = 1;
+  const rightX = scene.width - TAG_GAP;
+  const freeToX = Array.from({ length: box.tagLines }, () => rightX);
   const tags = [];
-  for (const { item, rect } of bars) {
-    const label = labelOf(item);
+  for (const { item, rect } of bars.toSorted((a, b) => b.rect.x - a.rect.x)) {
+    const label = fitText(context, labelOf(item), scene.width - scene.gutter - 4 * TAG_GAP);
     const width = widthOf(context, label) + 8;
-    const x = Math.max(scene.gutter, Math.min(rect.x, scene.width - width - 8));
-    const isLow = rect.y < scene.height && rect.y + rect.height + 3 * TAG_HEIGHT > scene.height;
-    const tag = {
-      x,
-      y: isLow ? rect.y - TAG_HEIGHT - 5 : rect.y + rect.height + 5,
-      width,
-      height: TAG_HEIGHT,
-    };
-    const covers = (/** @type {Bar['rect']} */ other) =>
-      other.x < x + width && x < other.x + other.width && Math.abs(other.y - tag.y) <= TAG_HEIGHT;
-    while (tags.some(covers)) tag.y += (isLow ? -1 : 1) * (TAG_HEIGHT + 2);
-    tags.push(tag);
-    context.fillStyle = palette.bad;
-    // The line to the bar passes behind earlier tags, which have the same colour.
-    context.fillRect(Math.max(rect.x, scene.gutter), rect.y, 1, tag.y - rect.y);
-    context.fillRect(x, tag.y, width, TAG_HEIGHT);
+    const barX = Math.max(rect.x, scene.gutter);
+    const fits = (/** @type {number} */ endX) => endX - width >= scene.gutter;
+    const under = freeToX.findIndex((endX) => fits(endX) && endX >= Math.min(barX + width, rightX));
+    const line = under >= 0 ? under : freeToX.findIndex(fits);
+    if (line < 0) continue;
+    const x = Math.min(barX, freeToX[line] - width);
+    const y = sceneY(scene, box.top + box.height - (box.tagLines - line) * TAG_LINE_HEIGHT);
+    freeToX[line] = x - TAG_GAP;
+    tags.push({ label, x, y });
+    // The line to the bar passes behind other tags, which have the same colour.
+    context.beginPath();
+    context.moveTo(barX, rect.y + rect.height);
+    context.lineTo(Math.min(barX, x + width), y);
+    context.stroke();
+    context.fillRect(x, y, width, TAG_HEIGHT);
   }
   context.fillStyle = palette.paper;
-  for (const [at, { x, y }] of tags.entries())
-    context.fillText(labelOf(bars[at].item), x + 4, y + TAG_HEIGHT / 2 + 1);
+  for (const { label, x, y } of tags) context.fillText(label, x + 4, y + TAG_HEIGHT / 2 + 1);
 }
 
 /** @param {OperationItem} item */

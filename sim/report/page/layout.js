@@ -6,7 +6,7 @@
 /**
  * @typedef {import('../record.ts').Lane} Lane
  * @typedef {import('./items.js').Item} Item
- * @typedef {{ lane: number, top: number, height: number, lifeline: number, rowsTop: number, rowHeight: number }} LaneBox
+ * @typedef {{ lane: number, top: number, height: number, lifeline: number, rowsTop: number, rowHeight: number, tagLines: number }} LaneBox
  * @typedef {{ boxes: (LaneBox | null)[], height: number, rows: Int16Array }} Layout
  */
 
@@ -26,6 +26,9 @@ const CLIENT_ROWS_HEIGHT_MAX = 90;
 /** The most rows for a node's overlapping syncs. Any further syncs share a row. */
 const SYNC_ROWS_MAX = 3;
 export const SYNC_HEIGHT = 4;
+/** A lane ends with lines for the labels of its offending operations, in case those find no room beside their bars. */
+export const TAG_LINE_HEIGHT = 18;
+const TAG_LINES_MAX = 2;
 
 /**
  * @param {readonly Lane[]} lanes
@@ -49,10 +52,20 @@ export function layOut(lanes, items, hidden, order = [...lanes.keys()]) {
   const boxes = lanes.map(() => null);
   for (const at of order.filter((lane) => !hidden.has(lane))) {
     const box = makeBox(lanes[at], at, top, counts[at]);
+    box.tagLines = Math.min(
+      TAG_LINES_MAX,
+      items.filter((item) => item.lane === at && isOffending(item)).length,
+    );
+    box.height += box.tagLines * TAG_LINE_HEIGHT;
     boxes[at] = box;
     top += box.height;
   }
   return { boxes, height: top, rows };
+}
+
+/** @param {Item} item */
+export function isOffending(item) {
+  return item.type === 'operation' && item.record.isOffending;
 }
 
 /**
@@ -123,5 +136,5 @@ function makeBox(lane, at, top, rows) {
  * @returns {LaneBox}
  */
 function box(lane, top, height, lifeline, rowsTop, rowHeight) {
-  return { lane, top, height, lifeline: top + lifeline, rowsTop: top + rowsTop, rowHeight };
+  return { lane, top, height, lifeline: top + lifeline, rowsTop: top + rowsTop, rowHeight, tagLines: 0 };
 }

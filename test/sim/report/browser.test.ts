@@ -1,11 +1,14 @@
-/** Chromium opens the report of the README's planted bug. */
+/** Chromium opens the report of the README's planted bug, and that of a run of the playground. */
 import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
+import { parseLink } from '../../../sim/playground/link.ts';
+import { Session } from '../../../sim/playground/session.ts';
 import type { RunRecord } from '../../../sim/report/record.ts';
-import { CHROMIUM, isReadable, launchChromium } from '../../chromium.ts';
+import { renderReport } from '../../../sim/report/render.ts';
+import { CHROMIUM, isReadable, launchChromium, textsOn, watchCanvases } from '../../chromium.ts';
 import { scratchFolder } from '../../scratch_folder.ts';
 
 const EXAMPLE = /^npm run sim -- (--seed \S+ --mutant \S+ --report) /m;
@@ -42,3 +45,34 @@ it.skipIf(CHROMIUM === undefined)('opens at the fault and says what it is, also 
     expect(errors).toEqual([]);
   }
 });
+
+it.skipIf(CHROMIUM === undefined)(
+  "shows a playground's run in its own lanes, and names the node",
+  async () => {
+    const session = new Session(parseLink('v1/stale-read/bug=reads-of-a-follower-unasked'));
+    session.advanceTo(5_000_000);
+    const file = join(scratchFolder(), 'run.html');
+    writeFileSync(file, renderReport(session.finish(null, 'play')));
+    const browser = await launchChromium();
+    onTestFinished(() => browser.close());
+    for (const width of [1280, 390, 360]) {
+      const page = await browser.newPage({ viewport: { width, height: 720 } });
+      await watchCanvases(page);
+      await page.goto(pathToFileURL(file).href);
+      expect(await page.innerText('#reason')).toMatch(/^You read door = "open" from node 2 at/);
+      const texts = await textsOn(page, '#diagram');
+      const names = [...texts.keys()].filter((text) => /^(node \d|client \d|you)$/.test(text));
+      expect(names).toEqual(['node 1', 'node 2', 'node 3', 'client 1', 'client 2', 'you']);
+      // A name stands up to 16 px below the top of its lane, and the first row 6 px.
+      const laneAt = (y: number) =>
+        names
+          .toSorted((a, b) => Number(texts.get(a)) - Number(texts.get(b)))
+          .findLast((name) => Number(texts.get(name)) - 8 < y);
+      const labels = [...texts].filter(([text]) => /^(set door (open|locked)|get door → .*)$/.test(text));
+      expect(
+        labels.map(([, y]) => laneAt(y)),
+        `${width} px`,
+      ).toEqual(['you', 'you', 'you']);
+    }
+  },
+);
