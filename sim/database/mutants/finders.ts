@@ -166,7 +166,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'table-repair': `
     failed-entry-skipped mended-as-of-another-entry writes-behind-a-refused-one`,
   talks: `
-    arity-always-exact held-rows-repeat packed-negative-too-short shrink-ignores-replicas`,
+    arity-always-exact deleted-cursor-returns packed-negative-too-short shrink-ignores-replicas`,
   targets: `
     file-target-confirms-unsynced file-target-keeps-zeros kafka-target-compacts-members kafka-target-counts-batches
     kafka-target-skips-a-large-batch line-lacks-old-expiry redis-target-repeats-a-multi redis-target-shows-halves

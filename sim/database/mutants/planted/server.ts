@@ -323,11 +323,11 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     replace: 'count < replicas',
   },
   {
-    name: 'held-rows-repeat',
-    what: "a cursor's next page begins at its last block",
+    name: 'deleted-cursor-returns',
+    what: 'late news of a cursor bring it back after its deletion',
     file: 'src/server/features/cursors/cursor_table.ts',
-    find: 'held: placeAt(ahead)',
-    replace: 'held: placeAt(0)',
+    find: ' || this.#deleted.has(number)',
+    replace: '',
   },
   {
     name: 'arity-always-exact',
