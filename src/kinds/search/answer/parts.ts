@@ -4,6 +4,7 @@
  *     [rows counted, cost, first slot, last id, block...]     a block is packed entries
  */
 
+import { size } from '../../../base/sizes.ts';
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import type { Holder } from '../../../kv/records/read_memory.ts';
 import { Unpacker } from '../packing.ts';
@@ -18,7 +19,7 @@ export type Horizon = readonly [slot: number, lastId: number];
 
 const HEAD_ITEMS = 4;
 /** A block ends with the entry that passes this size. */
-const BLOCK_BYTES = 256 * 1024;
+const BLOCK_BYTES = size('search-row-block-bytes', 256 * 1024, 60);
 
 /** Joins packed values into blocks. */
 export class Blocks {
@@ -36,7 +37,7 @@ export class Blocks {
     this.#held.hold(text.length);
     this.#open.push(text);
     this.bytes += text.length;
-    if (this.bytes - this.#closedBytes >= BLOCK_BYTES) this.#close();
+    if (this.bytes - this.#closedBytes >= BLOCK_BYTES.value) this.#close();
   }
 
   finish(): Uint8Array[] {
