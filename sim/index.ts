@@ -49,6 +49,7 @@ export type {
   ClientEnvironment,
   DisturbContext,
   DrawContext,
+  FailoverCalls,
   Lab,
   LabEnvironment,
   LabFaults,
@@ -59,6 +60,7 @@ export type {
   MachineContext,
   MachineEnvironment,
   OutputLine,
+  PromoteOptions,
 } from './lab/lab.ts';
 export { playLab } from './lab/play_lab.ts';
 export { type LabOptions, type LabResult, runLab } from './lab/run_lab.ts';

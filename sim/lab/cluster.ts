@@ -2,6 +2,7 @@
 import type { Cluster } from '../../src/client/driver/cluster.ts';
 import { connect } from '../../src/client/driver/connect.ts';
 import { type Logger, silentLogger } from '../../src/io/logger.ts';
+import type { Address } from '../../src/io/network.ts';
 import { RedisProxy } from '../../src/proxy/proxy.ts';
 import { Node, type NodeOptions } from '../../src/server/node/node.ts';
 import { simSecrets } from '../env/secrets.ts';
@@ -11,7 +12,15 @@ import type { ClientContext, LabEnvironment, MachineEnvironment } from './lab.ts
 
 export const PORT = 9001;
 export const PROXY_PORT = 6379;
+export const DIRECTORY = '/data';
 const RECONNECT_MS = 50;
+
+/** The primary, or its standby. */
+type Side = 'node' | 'standby';
+
+export function addressesOf(side: Side, count: number): Address[] {
+  return hostNames(side, count).map((host) => ({ host, port: PORT }));
+}
 
 export interface NodeStart {
   readonly id: number;
@@ -29,8 +38,8 @@ export function startNode(environment: MachineEnvironment, start: NodeStart): vo
     {
       ...tuning,
       id,
-      members: hostNames('node', nodes).map((host) => ({ host, port: PORT })),
-      directory: '/data',
+      members: addressesOf('node', nodes),
+      directory: DIRECTORY,
       disk,
       clock,
       network,
@@ -49,7 +58,7 @@ export function startProxy(
   onFailure: (error: Error) => void,
 ): void {
   new RedisProxy({
-    nodes: hostNames('node', nodes).map((host) => ({ host, port: PORT })),
+    nodes: addressesOf('node', nodes),
     listen: [{ host: name, port: PROXY_PORT }],
     clock,
     network,
@@ -68,15 +77,15 @@ export async function split(context: ClientContext, shards: number): Promise<voi
   while (!(await isSettled())) await sleep(context, RECONNECT_MS);
 }
 
-export function urlOf(nodes: number): string {
-  return `envelopedb://${hostNames('node', nodes).map((host) => `${host}:${PORT}`)}`;
+export function urlOf(side: Side, count: number): string {
+  return `envelopedb://${hostNames(side, count).map((host) => `${host}:${PORT}`)}`;
 }
 
 /** Tries until a node answers. */
-export async function connectTo(nodes: number, seams: LabEnvironment): Promise<Cluster> {
+export async function connectTo(url: string, seams: LabEnvironment): Promise<Cluster> {
   for (;;) {
     try {
-      return await connect(urlOf(nodes), { seams });
+      return await connect(url, { seams });
     } catch (error) {
       if (outcomeOfError(error) === null) throw error;
     }

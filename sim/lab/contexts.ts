@@ -13,9 +13,16 @@ import { SavedState, type SavingMachine } from './saved_state.ts';
 /** What a host can reach. */
 export interface Topology {
   readonly nodes: number;
+  readonly standby: number;
   readonly machines: number;
   readonly exchange: Exchange;
 }
+
+/** A client's connections. Each is null if the lab has no such cluster. */
+export type Drivers = Readonly<Record<'db' | 'standbyDb', Cluster | null>>;
+
+const NEEDS_NODES = 'an EnvelopeDB cluster: give the lab `nodes: 3`';
+const NEEDS_STANDBY = 'a standby: give the lab `standby: 1`';
 
 export function machineContext(
   environment: Environment,
@@ -35,18 +42,19 @@ export function machineContext(
 export function clientContext(
   environment: Environment,
   topology: Topology,
-  db: Cluster | null,
+  { db, standbyDb }: Drivers,
   run: Pick<ClientContext, 'nowUs' | 'isOver' | 'succeeded' | 'output' | 'printed' | 'fetch' | 'sql'>,
 ): ClientContext {
-  return withNodes(Object.assign(asyncServices(environment, topology), run), 'db', db);
+  const context = Object.assign(asyncServices(environment, topology), run);
+  return withMember(withMember(context, 'db', db, NEEDS_NODES), 'standbyDb', standbyDb, NEEDS_STANDBY);
 }
 
 function asyncServices(
   environment: Environment,
-  { nodes, machines, exchange }: Topology,
+  { nodes, standby, machines, exchange }: Topology,
 ): Environment & AsyncServices {
   const names = hostNames('machine', machines);
-  const services: Environment & Omit<AsyncServices, 'url'> = {
+  const services: Environment & Omit<AsyncServices, 'url' | 'standbyUrl'> = {
     ...environment,
     sleep: (ms) => sleep(environment, ms),
     ask: (machine, message, timeoutMs) => {
@@ -64,17 +72,19 @@ function asyncServices(
       throw new Refused(why);
     },
   };
-  return withNodes(services, 'url', nodes === 0 ? null : urlOf(nodes));
+  const withUrl = withMember(services, 'url', nodes === 0 ? null : urlOf('node', nodes), NEEDS_NODES);
+  return withMember(withUrl, 'standbyUrl', standby === 0 ? null : urlOf('standby', standby), NEEDS_STANDBY);
 }
 
-/** Without nodes the property throws. It is then not enumerable, so that the context can still be spread. */
-function withNodes<T extends object, Name extends string, Value>(
+/** Without a value the property throws. It is then not enumerable, so that the context can still be spread. */
+function withMember<T extends object, Name extends string, Value>(
   context: T,
   name: Name,
   value: Value | null,
+  needs: string,
 ): T & Record<Name, Value> {
   const get = (): never => {
-    throw new TypeError(`${name} needs an EnvelopeDB cluster: give the lab \`nodes: 3\``);
+    throw new TypeError(`${name} needs ${needs}`);
   };
   const property = value === null ? { get } : { value, enumerable: true };
   return Object.defineProperty(context, name, property) as T & Record<Name, Value>;

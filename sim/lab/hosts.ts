@@ -23,7 +23,7 @@ import { Traffic } from './traffic.ts';
 
 export interface Host {
   /** The operator runs the lab's `setup` and `check`. */
-  readonly role: 'operator' | 'node' | 'machine' | 'process' | 'postgres' | 'client';
+  readonly role: 'operator' | 'node' | 'standby' | 'machine' | 'process' | 'postgres' | 'client';
   /** From 1, within its role. */
   readonly number: number;
   readonly name: string;
@@ -78,7 +78,11 @@ export class Hosts {
     this.random = random;
     this.#events = events;
     this.#recorder = recorder;
-    this.#traffic = new Traffic(() => scheduler.nowUs, recorder);
+    this.#traffic = new Traffic(
+      () => scheduler.nowUs,
+      recorder,
+      settings.standby > 0 ? ['node', 'standby'] : ['node'],
+    );
     this.triggers = new Triggers(scheduler, this.#traffic);
     this.network = new SimNetwork({
       scheduler,
@@ -98,7 +102,7 @@ export class Hosts {
       const host: Host = {
         ...{ role, number: at + 1, name, lane: this.all.length, process, clock },
         disk:
-          role === 'node' || role === 'machine'
+          isNode({ role }) || role === 'machine'
             ? new SimDisk({ scheduler, random: ofDisk, trace, faults, onInjury })
             : null,
         overlay: role === 'process' ? new OverlayDisk(ofDisk) : null,
@@ -110,21 +114,30 @@ export class Hosts {
       this.all.push(host);
       this.#byName.set(name, host);
       // Probes would change the saved scenarios of labs without processes.
-      if (role === 'postgres' || (role === 'node' && settings.processes.size > 0)) this.#planProbes(process);
+      if (role === 'postgres' || (isNode(host) && settings.processes.size > 0)) this.#planProbes(process);
     };
     add('operator', 'operator', 0);
     const names = {
       node: hostNames('node', scenario.nodes),
+      standby: hostNames('standby', settings.standby),
       machine: hostNames('machine', settings.machines),
       process: [...settings.processes.keys()],
       postgres: postgresHosts(settings.lab),
       client: hostNames('client', scenario.clients),
     };
-    for (const role of ['node', 'machine', 'process', 'postgres', 'client'] as const)
+    for (const role of ['node', 'machine', 'standby', 'process', 'postgres', 'client'] as const)
       for (const [at, name] of names[role].entries()) add(role, name, at);
     // Shrinking drops nodes and clients, which must not move the addresses of processes.
     this.names = new Names(
-      [...names.process, ...names.postgres, ...names.machine, ...names.node, ...names.client, 'operator'],
+      [
+        ...names.process,
+        ...names.postgres,
+        ...names.machine,
+        ...names.standby,
+        ...names.node,
+        ...names.client,
+        'operator',
+      ],
       settings.processes,
     );
   }
@@ -158,7 +171,7 @@ export class Hosts {
   boot(host: Host): void {
     const { name, process, clock, lane } = host;
     if (host.disk !== null || host.role === 'process' || host.lives > 0) this.note('boot', name, lane);
-    if (host.role !== 'node') this.#recorder?.onUp(lane);
+    if (!isNode(host)) this.#recorder?.onUp(lane);
     process.restart();
     host.hasDiskFailed = host.disk?.condition.isLimited ?? host.overlay?.isFailing ?? false;
     host.savesInFlight = 0;
@@ -205,6 +218,11 @@ export class Hosts {
       this.#planProbes(process);
     });
   }
+}
+
+/** Whether it runs EnvelopeDB, and none of the lab's own code. */
+export function isNode({ role }: Pick<Host, 'role'>): boolean {
+  return role === 'node' || role === 'standby';
 }
 
 export function labelOf({ role, number, name }: Host): string {

@@ -49,6 +49,8 @@ export interface AsyncServices {
   readonly giveUp: (why?: string) => never;
   /** The address of the lab's nodes, for `connect(url, { seams: context })`. Reading it throws if there are none. */
   readonly url: string;
+  /** The same for the lab's standby. */
+  readonly standbyUrl: string;
 }
 
 export interface MachineContext extends Omit<MachineEnvironment, 'random'>, AsyncServices {
@@ -63,6 +65,8 @@ export interface MachineContext extends Omit<MachineEnvironment, 'random'>, Asyn
 export interface ClientContext extends Omit<ClientEnvironment, 'random'>, AsyncServices {
   /** The TypeScript driver, connected to the lab's nodes. Reading it throws if there are none. */
   readonly db: Cluster;
+  /** The same for the lab's standby. It only reads until the promotion. */
+  readonly standbyDb: Cluster;
   /** Queries the lab's `postgres`, and returns the rows of the last statement. Without values, the text may have several. */
   readonly sql: <Row = Record<string, unknown>>(text: string, values?: readonly unknown[]) => Promise<Row[]>;
   /** `startClient` calls this after each successful request. A run in which nothing succeeded fails. */
@@ -90,7 +94,20 @@ export interface OutputLine {
 /** Strikes a host, such as `worker1` or `node2`, for 1 s by default. Returns false if it is already down or paused, or the storm is over. */
 export type CauseFault = (host: string, forMs?: number) => boolean;
 
-export interface DisturbContext extends ClientContext {
+export interface PromoteOptions {
+  /** The tool's `--primary-is-lost`. Default: whether `losePrimary` was called. In the calm it is always false. */
+  readonly primaryIsLost?: boolean;
+}
+
+/** These need a lab with `standby`. */
+export interface FailoverCalls {
+  /** All nodes crash, and stay down until the storm ends. Returns false if they are lost already, or the storm is over. */
+  readonly losePrimary: () => boolean;
+  /** Runs `envelopedb promote`, again and again until the standby takes writes. */
+  readonly promote: (options?: PromoteOptions) => Promise<void>;
+}
+
+export interface DisturbContext extends ClientContext, FailoverCalls {
   readonly crash: CauseFault;
   /** Like `crash`, but a machine or node loses all that is not synced, and the host of a process may lose its unsynced files. */
   readonly cutPower: CauseFault;
@@ -98,7 +115,7 @@ export interface DisturbContext extends ClientContext {
   readonly disconnect: CauseFault;
   /** Sends SIGTERM to a process. It starts again `forMs` after it has ended. */
   readonly stop: CauseFault;
-  /** Cuts these hosts off from the other machines and nodes. */
+  /** Cuts these hosts off from the other machines and nodes, including the standby's. */
   readonly partition: (hosts: string | readonly string[], forMs?: number) => boolean;
   /** Holds up the messages in one direction. The lab's own calls come from the host `operator`. */
   readonly hold: (
@@ -236,6 +253,8 @@ export type Nondeterminism = 'time' | 'randomness' | 'io';
 export interface Lab<Op = unknown> {
   /** The number of EnvelopeDB nodes. */
   readonly nodes?: number;
+  /** The number of nodes of a standby, which follows the cluster. */
+  readonly standby?: number;
   /** The cluster is split into this many before the setup. */
   readonly shards?: number;
   /** The server's settings, for all nodes, and `notify-keyspace-events`. */

@@ -37,6 +37,7 @@ const ALLOWED: ReadonlySet<string> = new Set([...Object.keys(SETTINGS), ...PORTS
 const REFUSED: readonly (readonly [names: RegExp, why: string])[] = [
   [/^admin-/, 'its nodes have no admin port'],
   [/^log-(level|format)$/, "its report has all events of the nodes' logs"],
+  [/^standby-/, 'its field `standby` makes a standby'],
   [/^vector-threads$/, 'its nodes have no threads'],
   [/^(read-tables|page-cache-bytes|disk-reserve-bytes)$/, "its nodes' disks are simulated, and never full"],
   [

@@ -210,7 +210,11 @@ export class Processes {
       REDIS_URL: `redis://${host}:${port}`,
       REDIS_HOST: host,
       REDIS_PORT: `${port}`,
-      ENVELOPEDB_URL: urlOf(nodes),
+      ENVELOPEDB_URL: urlOf('node', nodes),
+      ...(settings.standby > 0 && {
+        REDIS_STANDBY_URL: `redis://standby:${PORT}`,
+        ENVELOPEDB_STANDBY_URL: urlOf('standby', settings.standby),
+      }),
     };
   }
 }

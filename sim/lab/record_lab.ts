@@ -23,9 +23,9 @@ export async function recordLab(
   const { result, settings, scenario, world } = await play(lab, what, {
     stormMs,
     onLine,
-    makeRecorder: ({ machines, processes, lab }, { nodes, clients }) => {
+    makeRecorder: ({ machines, standby, processes, lab }, { nodes, clients }) => {
       const named = [...processes.keys(), ...postgresHosts(lab)];
-      recorder = new Recorder({ nodes, machines, processes: named, clients });
+      recorder = new Recorder({ nodes, machines, standby, processes: named, clients });
       return recorder;
     },
   });

@@ -67,6 +67,7 @@ export function runLab(options: LabOptions): LabResult {
     lab,
     recoveryMs: 0,
     nodes: 0,
+    standby: 0,
     shards: 1,
     ofNodes: NO_SETTINGS,
     processes: new Map(),

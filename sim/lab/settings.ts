@@ -8,7 +8,15 @@ import { checkPostgres } from './postgres/settings.ts';
 import { type ProcessSettings, processSettings } from './process_settings.ts';
 
 type Numbers =
-  'nodes' | 'shards' | 'machines' | 'clients' | 'stormMs' | 'calmMs' | 'recoveryMs' | 'thinkMsMax';
+  | 'nodes'
+  | 'standby'
+  | 'shards'
+  | 'machines'
+  | 'clients'
+  | 'stormMs'
+  | 'calmMs'
+  | 'recoveryMs'
+  | 'thinkMsMax';
 
 export interface LabSettings extends Readonly<Record<Numbers, number>> {
   /** Call its functions as its methods, since they may use `this`. */
@@ -36,6 +44,7 @@ const FAULT_RANGES: Readonly<Record<string, readonly [min: number, max: number]>
 };
 const NUMBERS: Readonly<Record<Numbers, readonly [fallback: number, min: number, max: number]>> = {
   nodes: [0, 0, NODES_MAX],
+  standby: [0, 0, NODES_MAX],
   shards: [1, 1, SHARDS_MAX],
   machines: [0, 0, HOSTS_MAX],
   clients: [3, 1, HOSTS_MAX],
@@ -106,6 +115,9 @@ function problemOf(lab: Lab, processes: number): string | null {
     return 'a lab needs nodes (of EnvelopeDB) or machines (for your own servers) or processes';
   const ofNodes = OF_NODES.find((name) => lab[name] !== undefined);
   if (!nodes && ofNodes) return `${ofNodes} needs nodes`;
+  if (!nodes && lab.standby) return 'standby needs nodes';
+  if (lab.standby && lab.processes?.standby !== undefined)
+    return "the hosts of the lab's standby are named 'standby': give the process another name";
   if (typeof (lab.proxy ?? false) !== 'boolean') return 'proxy takes true or false';
   if (lab.proxy && (!nodes || !processes)) return 'proxy needs nodes and processes';
   if (!machines !== !startMachine) return 'machines and startMachine go together';

@@ -18,7 +18,6 @@ export interface Waiting {
   readonly labels: ReadonlyMap<string, string>;
 }
 
-const BETWEEN_NODES = /^node\d+>node\d/;
 const BYTES_MAX = 64 * 1024 * 1024;
 /** The memory of one event, apart from its data. */
 const EVENT_BYTES = 200;
@@ -32,12 +31,17 @@ const COMMAND_LENGTH_MAX = 100;
 export class Traffic implements NetworkProbe {
   readonly #nowUs: () => number;
   readonly #next: NetworkProbe | null;
+  readonly #betweenNodes: RegExp;
   /** Null once the run has had too much traffic. */
   #events: ((log: MessageLog) => void)[] | null = [];
   #bytes = 0;
 
-  /** @param next Gets every event too. */
-  constructor(nowUs: () => number, next: NetworkProbe | null) {
+  /**
+   * @param next Gets every event too.
+   * @param nodes The names of the nodes' hosts, without their numbers.
+   */
+  constructor(nowUs: () => number, next: NetworkProbe | null, nodes: readonly string[]) {
+    this.#betweenNodes = new RegExp(`^(${nodes.join('|')})\\d+>(${nodes.join('|')})\\d`);
     this.#nowUs = nowUs;
     this.#next = next;
   }
@@ -68,7 +72,7 @@ export class Traffic implements NetworkProbe {
   describe(waiting: Waiting): string {
     const label = (host: string): string => waiting.labels.get(host) ?? host;
     const halfOpen = waiting.halfOpen
-      .filter(({ holder, peer }) => !BETWEEN_NODES.test(`${holder}>${peer}`))
+      .filter(({ holder, peer }) => !this.#betweenNodes.test(`${holder}>${peer}`))
       .map(
         ({ number, holder, peer }) =>
           `${label(holder)} still holds #${number}, which ${label(peer)} has lost`,
@@ -113,7 +117,7 @@ export class Traffic implements NetworkProbe {
   }
 
   #keeps(route: string, bytes: number): boolean {
-    if (this.#events === null || BETWEEN_NODES.test(route)) return false;
+    if (this.#events === null || this.#betweenNodes.test(route)) return false;
     this.#bytes += EVENT_BYTES + bytes;
     if (this.#bytes > BYTES_MAX) this.#events = null;
     return this.#events !== null;

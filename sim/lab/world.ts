@@ -14,14 +14,15 @@ import type { Failure } from '../database/world/result.ts';
 import type { TraceProbe } from '../env/probes.ts';
 import { SimCrash } from '../env/process.ts';
 import type { Recorder } from '../report/recorder.ts';
-import { connectTo, split, startNode, startProxy } from './cluster.ts';
-import { clientContext, machineContext, type Topology } from './contexts.ts';
+import { connectTo, type NodeStart, split, startNode, startProxy, urlOf } from './cluster.ts';
+import { clientContext, type Drivers, machineContext, type Topology } from './contexts.ts';
 import { describeError, outcomeOfError, placesIn } from './errors.ts';
+import { Failover } from './failover.ts';
 import { Cast } from './faults/cast.ts';
 import { disturbContext } from './faults/disturb_context.ts';
 import { faultyExchange } from './faults/faulty_exchange.ts';
 import { Injector } from './faults/injector.ts';
-import { type Environment, type Host, Hosts, labelOf } from './hosts.ts';
+import { type Environment, type Host, Hosts, isNode, labelOf } from './hosts.ts';
 import { isThenable } from './json.ts';
 import type { ClientContext } from './lab.ts';
 import { Marks } from './marks.ts';
@@ -31,6 +32,7 @@ import { Processes } from './processes.ts';
 import type { Sources } from './runtime/sources.ts';
 import { type LabScenario, US_PER_MS } from './scenario.ts';
 import type { LabSettings } from './settings.ts';
+import { startStandby } from './standby.ts';
 import { Invariant, lastingProblem, problemIn } from './verdict.ts';
 import { Workload } from './workload.ts';
 
@@ -52,6 +54,8 @@ const PATIENCE_MS = 60_000;
 const SPINS_MAX = 200_000;
 /** The storm starts at a round time. */
 const ROUND_US = 100_000;
+/** A primary knows its standby once that has followed it for this long. */
+const ENROLMENT_MS = 2000;
 /** The failures in which something may wait for the network. */
 const STANDSTILLS: ReadonlySet<string> = new Set(['eventually', 'hang', 'no recovery']);
 
@@ -75,6 +79,7 @@ export class LabWorld {
   readonly #database: Database;
   readonly #recorder: Recorder | null;
   readonly #nodes = new Map<Host, Node>();
+  readonly #failover = new Failover();
   /** The clients whose `async` loop still runs. */
   readonly #looping = new Set<Host>();
   #operator: ClientContext | null = null;
@@ -144,7 +149,7 @@ export class LabWorld {
 
   /** True while an EnvelopeDB node runs, and not the lab's own code. */
   get isInNode(): boolean {
-    return this.hosts.all.some(({ role, process }) => role === 'node' && process.isRunning);
+    return this.hosts.all.some((host) => isNode(host) && host.process.isRunning);
   }
 
   fail(check: string, problem: string): void {
@@ -190,6 +195,7 @@ export class LabWorld {
     hosts.note('phase', 'calm');
     yield;
     yield* this.#advance(this.nowUs + this.#settings.calmMs * US_PER_MS);
+    yield* this.#finishPromotion();
     yield* this.#finishOperations();
     yield* this.#finishLoops();
     yield* this.#advance(this.nowUs + PATIENCE_MS * US_PER_MS, () => this.processes.areSettled);
@@ -203,8 +209,9 @@ export class LabWorld {
       this.#invariant = new Invariant(lab, context, (problem) => this.fail('always', problem));
     const disturb = async (): Promise<void> => {
       this.#isDisturbing = true;
+      const parts = { hosts, injector, cast: new Cast(this.#settings, this.#scenario) };
       await lab.disturb?.(
-        disturbContext(context, { hosts, injector, cast: new Cast(this.#settings, this.#scenario) }),
+        Object.assign(disturbContext(context, parts), this.#failover.calls(context, parts)),
       );
       this.#isDisturbing = false;
       this.#hasDisturbed = true;
@@ -281,8 +288,37 @@ export class LabWorld {
       this.hosts.bootBeside(host, (environment) =>
         startProxy(environment, this.#scenario.nodes, (error) => this.#onThrown(host, error)),
       );
+    const hasStandby = this.#settings.standby > 0;
+    if (hasStandby) {
+      yield* this.#catchUp();
+      yield* this.#advance(this.nowUs + ENROLMENT_MS * US_PER_MS);
+    }
     yield* this.#operate('setup', (context) => lab.setup?.(context));
+    if (hasStandby) yield* this.#catchUp();
     yield* this.#advance(Math.ceil(this.nowUs / ROUND_US) * ROUND_US);
+  }
+
+  /** Waits until each node of the standby shows all writes so far. */
+  *#catchUp(): Steps {
+    const { all } = this.hosts;
+    const nowMs = all[0].clock.wallMs();
+    const isCaughtUp = (): boolean =>
+      all.every(
+        (host) => host.role !== 'standby' || (this.#nodes.get(host)?.standby?.moment?.timeMs ?? 0) > nowMs,
+      );
+    yield* this.#advance(this.nowUs + PATIENCE_MS * US_PER_MS, isCaughtUp);
+    if (!isCaughtUp()) this.fail('hang', 'the standby does not follow the nodes');
+  }
+
+  *#finishPromotion(): Steps {
+    const failover = this.#failover;
+    if (failover.obstacle === null) return;
+    yield* this.#advance(this.nowUs + PATIENCE_MS * US_PER_MS, () => failover.obstacle === null);
+    if (failover.obstacle !== null)
+      this.fail(
+        'hang',
+        `promote has not ended, after ${PATIENCE_MS / 1000} s without faults: ${failover.obstacle}`,
+      );
   }
 
   /** Runs a function of the lab on the operator's host, until it has returned. */
@@ -344,8 +380,9 @@ export class LabWorld {
         if (!host.process.hasRun) continue;
         host.process.hasRun = false;
         const node = this.#nodes.get(host);
-        if (node !== undefined) this.#recorder?.onNode(host.lane, node);
-        if (host.role !== 'node') [hasLabRun, this.hosts.lastRun] = [true, host];
+        // The group of a standby's front has only its sessions.
+        if (node?.standby === null) this.#recorder?.onNode(host.lane, node);
+        if (!isNode(host)) [hasLabRun, this.hosts.lastRun] = [true, host];
       }
       if (!hasLabRun) continue;
       yield;
@@ -373,34 +410,36 @@ export class LabWorld {
         onUnsupported: (problem) => this.fail('not simulated', problem),
       });
     else if (disk === undefined && this.#scenario.nodes > 0)
-      watch(
-        connectTo(this.#scenario.nodes, environment).then((db) => this.#startClient(host, environment, db)),
-      );
-    else if (disk === undefined) watch(this.#startClient(host, environment, null));
+      watch(this.#connect(environment).then((drivers) => this.#startClient(host, environment, drivers)));
+    else if (disk === undefined) watch(this.#startClient(host, environment, { db: null, standbyDb: null }));
     else if (host.role === 'machine')
       watch(
         this.#settings.lab.startMachine?.(
           machineContext(environment, this.#topologyOf(host, environment), disk, { host, onError: onBug }),
         ),
       );
-    else {
-      startNode(
-        { ...environment, disk },
-        {
-          id: host.number,
-          nodes: this.#scenario.nodes,
-          tuning: this.#settings.ofNodes.tuning,
-          logger: {
-            log: (level, event, fields = {}) => this.#recorder?.onLog(host.lane, level, event, fields),
-          },
-          onOpen: (node) => {
-            this.#nodes.set(host, node);
-            this.#recorder?.onUp(host.lane);
-          },
-          onFailure: onBug,
-        },
-      );
-    }
+    else if (host.role === 'node') startNode({ ...environment, disk }, this.#startOf(host));
+    else startStandby({ ...environment, disk }, this.#startOf(host), this.#settings.standby);
+  }
+
+  #startOf(host: Host): NodeStart {
+    return {
+      id: host.number,
+      nodes: this.#scenario.nodes,
+      tuning: this.#settings.ofNodes.tuning,
+      logger: { log: (level, event, fields = {}) => this.#recorder?.onLog(host.lane, level, event, fields) },
+      onOpen: (node) => {
+        this.#nodes.set(host, node);
+        this.#recorder?.onUp(host.lane);
+      },
+      onFailure: (error) => this.#onThrown(host, error),
+    };
+  }
+
+  async #connect(environment: Environment): Promise<Drivers> {
+    const { standby } = this.#settings;
+    const db = await connectTo(urlOf('node', this.#scenario.nodes), environment);
+    return { db, standbyDb: standby === 0 ? null : await connectTo(urlOf('standby', standby), environment) };
   }
 
   #topologyOf(host: Host, { network }: Environment): Topology {
@@ -409,12 +448,13 @@ export class LabWorld {
       this.onRequest?.(machine);
     };
     const exchange = faultyExchange({ hosts: this.hosts, injector: this.injector, onRequest }, host, network);
-    return { nodes: this.#scenario.nodes, machines: this.#settings.machines, exchange };
+    const { standby, machines } = this.#settings;
+    return { nodes: this.#scenario.nodes, standby, machines, exchange };
   }
 
-  #startClient(host: Host, environment: Environment, db: ClientContext['db'] | null): unknown {
+  #startClient(host: Host, environment: Environment, drivers: Drivers): unknown {
     const { lab } = this.#settings;
-    const context = clientContext(environment, this.#topologyOf(host, environment), db, {
+    const context = clientContext(environment, this.#topologyOf(host, environment), drivers, {
       ...this.processes.servicesFor(host, environment, (error) => this.#onThrown(host, error)),
       sql: this.#database.sqlFor(environment),
       nowUs: () => this.nowUs,
@@ -476,5 +516,5 @@ export class LabWorld {
 
 /** Servers start before the setup, and the others after it. */
 function isServer({ role }: Host): boolean {
-  return role === 'node' || role === 'machine' || role === 'postgres';
+  return isNode({ role }) || role === 'machine' || role === 'postgres';
 }

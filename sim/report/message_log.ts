@@ -3,10 +3,12 @@
  * lost.
  */
 import { assert } from '../../src/base/assert.ts';
+import { PREAMBLE } from '../../src/server/peers/peer_protocol.ts';
 import { type LabelledMessage, PeerStream, type StreamKind } from './peer_stream.ts';
 import type { Fate, MessageRecord } from './record.ts';
 
 const NODE = /^node\d/;
+const STANDBY = /(^|>)standby\d/;
 
 /** A message in flight. */
 interface Flight {
@@ -48,7 +50,9 @@ export class MessageLog {
     if (direction === undefined) {
       const [from, to] = route.split('>');
       const dialled = this.#spoken.get(connection);
-      const kind = streamKind(from, to, dialled === undefined ? 'dialled' : 'answering');
+      const kind = STANDBY.test(route)
+        ? standbyStreamKind(bytes, dialled)
+        : streamKind(from, to, dialled === undefined ? 'dialled' : 'answering');
       direction = new Direction(this.#laneOf(from), this.#laneOf(to), new PeerStream(kind, dialled));
       this.#directions.set(key, direction);
       this.#spoken.set(connection, dialled ?? direction.stream);
@@ -132,4 +136,10 @@ function streamKind(from: string, to: string, side: 'dialled' | 'answering'): St
   if (!NODE.test(from)) return 'request';
   if (!NODE.test(to)) return 'answer';
   return side === 'dialled' ? 'peer-dialled' : 'peer-answering';
+}
+
+/** A standby is a client of some nodes and a peer of others, so only a connection's first bytes tell which. */
+function standbyStreamKind(bytes: Uint8Array, dialled: PeerStream | undefined): StreamKind {
+  if (dialled === undefined) return bytes[0] === PREAMBLE[0] ? 'peer-dialled' : 'request';
+  return dialled.kind === 'peer-dialled' ? 'peer-answering' : 'answer';
 }

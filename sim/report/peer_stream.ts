@@ -38,7 +38,7 @@ export type StreamKind =
   | 'own-answer';
 
 export class PeerStream {
-  readonly #kind: StreamKind;
+  readonly kind: StreamKind;
   /** Null on a peer connection. */
   readonly #side: 'request' | 'answer' | null;
   readonly #reader = new FrameReader(FRAME_BYTES_MAX);
@@ -59,7 +59,7 @@ export class PeerStream {
 
   /** @param requests For the answering side: the other direction of its connection. */
   constructor(kind: StreamKind, requests?: PeerStream) {
-    this.#kind = kind;
+    this.kind = kind;
     this.#requests = requests ?? this;
     this.#side = kind.startsWith('peer') ? null : kind.endsWith('request') ? 'request' : 'answer';
     this.#preambleLeft = kind === 'peer-dialled' ? PREAMBLE.length : 0;
@@ -76,7 +76,7 @@ export class PeerStream {
   push(bytes: Uint8Array): LabelledMessage[] {
     this.#pushed += bytes.length;
     if (this.#side !== null) {
-      const mayBeDriver = this.#pushed === bytes.length && !this.#kind.startsWith('own');
+      const mayBeDriver = this.#pushed === bytes.length && !this.kind.startsWith('own');
       if (mayBeDriver && bytes[0] === DRIVER_PREAMBLE[0]) this.#driver = new DriverStream(this.#side);
       const text = this.#driver?.push(bytes) ?? fromUtf8(bytes);
       return [this.#textMessage(text, this.#side, this.#partsOf(bytes, text))];

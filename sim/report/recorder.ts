@@ -25,7 +25,8 @@ export interface RecorderTopology {
   readonly nodes: number;
   /** The servers of a user's lab. Their lanes follow those of the nodes. */
   readonly machines?: number;
-  /** The host names of a lab's processes. Their lanes follow those of the machines. */
+  /** The nodes of a lab's standby, and then the host names of its processes. Their lanes follow those of the machines. */
+  readonly standby?: number;
   readonly processes?: readonly string[];
   readonly clients: number;
 }
@@ -58,7 +59,7 @@ export class Recorder implements Probe {
   readonly #lanes: readonly Lane[];
   readonly #nodes: number;
   readonly #servers: number;
-  readonly #processLanes: ReadonlyMap<string, number>;
+  readonly #namedLanes: ReadonlyMap<string, number>;
   readonly #marks: MarkRecord[] = [];
   readonly #spans = new SpanLog();
   readonly #messages: MessageLog;
@@ -69,14 +70,16 @@ export class Recorder implements Probe {
   readonly #partitions = new PartitionLog(WORLD);
   #nowUs: () => number = () => 0;
 
-  constructor({ nodes, machines = 0, processes = [], clients }: RecorderTopology) {
+  constructor({ nodes, machines = 0, standby = 0, processes = [], clients }: RecorderTopology) {
     this.#nodes = nodes;
-    this.#servers = nodes + machines + processes.length;
-    this.#processLanes = new Map(processes.map((name, at) => [name, nodes + machines + at + 1]));
+    const named = [...oneTo(standby).map((number) => `standby${number}`), ...processes];
+    this.#servers = nodes + machines + named.length;
+    this.#namedLanes = new Map(named.map((name, at) => [name, nodes + machines + at + 1]));
     this.#lanes = [
       { kind: 'world', number: 0, name: 'world' },
       ...oneTo(nodes).map((number) => ({ kind: 'node' as const, number, name: `node ${number}` })),
       ...oneTo(machines).map((number) => ({ kind: 'node' as const, number, name: `machine ${number}` })),
+      ...oneTo(standby).map((number) => ({ kind: 'node' as const, number, name: `standby ${number}` })),
       ...processes.map((name, at) => ({ kind: 'node' as const, number: at + 1, name })),
       ...oneTo(clients).map((number) => ({ kind: 'client' as const, number, name: `client ${number}` })),
     ];
@@ -109,7 +112,7 @@ export class Recorder implements Probe {
     const first = space === -1 ? label : label.slice(0, space);
     if (space === -1) {
       this.#onNote(first, name, a);
-    } else if (/^(node|machine)\d/.test(first)) {
+    } else if (/^(node|machine|standby)\d/.test(first)) {
       this.#diskLog.onEvent(this.#nowUs(), this.#laneOf(first), label.slice(space + 1), name, a, b);
     } else {
       this.#onNetworkEvent(first, label.slice(space + 1), a);
@@ -304,8 +307,8 @@ export class Recorder implements Probe {
 
   #laneOf(host: string): number {
     const [, role, number] = /^(node|machine|client)(\d+)$/.exec(host) ?? [];
-    // Any other host is a lab's process or an operator.
-    if (role === undefined) return this.#processLanes.get(host) ?? WORLD;
+    // Any other host is a lab's standby or process, or an operator.
+    if (role === undefined) return this.#namedLanes.get(host) ?? WORLD;
     const lane = Number(number) + (role === 'node' ? 0 : role === 'machine' ? this.#nodes : this.#servers);
     // A short scenario's drivers have no lanes.
     return lane < this.#lanes.length ? lane : WORLD;

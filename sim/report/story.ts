@@ -52,7 +52,9 @@ const LINE_LENGTH_MAX = 400;
 /** The story says how long a slower answer took. */
 const SLOW_US = 50_000;
 const JUST_SENT_US = 200_000;
-const SERVER = /^(node|machine) /;
+const SERVER = /^(node|standby|machine) /;
+/** A standby and its primary send each other commands, which tell nothing of the lab. */
+const NODE = /^(node|standby) /;
 const WORLD = 0;
 
 export function storyOf(record: RunRecord, facts: StoryFacts): StoryLine[] {
@@ -116,7 +118,8 @@ class Details {
     this.#record = record;
     this.#room = room;
     this.#commands = commandsIn(record.messages).filter(
-      (one) => one.request.from !== WORLD && !isHousekeeping(one),
+      (one) =>
+        one.request.from !== WORLD && !NODE.test(record.lanes[one.request.from].name) && !isHousekeeping(one),
     );
     this.#output = record.marks.filter(({ kind }) => kind === 'output');
   }

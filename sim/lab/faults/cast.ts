@@ -4,13 +4,16 @@ import { faultyPostgresHosts, postgresHosts } from '../postgres/settings.ts';
 import type { LabSettings } from '../settings.ts';
 import type { HostFault } from './lab_fault.ts';
 
-export function hostNames(prefix: 'node' | 'machine' | 'client', count: number): string[] {
+export function hostNames(prefix: 'node' | 'standby' | 'machine' | 'client', count: number): string[] {
   return Array.from({ length: count }, (_none, at) => `${prefix}${at + 1}`);
 }
 
 export class Cast {
   readonly nodes: readonly string[];
+  readonly standbys: readonly string[];
   readonly machines: readonly string[];
+  /** Those three together. */
+  readonly withDisks: readonly string[];
   readonly clients: readonly string[];
   /** These three leave out the hosts with `faults: false`. */
   readonly servers: readonly string[];
@@ -23,18 +26,14 @@ export class Cast {
   constructor(settings: LabSettings, { nodes, clients }: Pick<LabSettings, 'nodes' | 'clients'> = settings) {
     this.nodes = hostNames('node', nodes);
     this.machines = hostNames('machine', settings.machines);
+    this.standbys = hostNames('standby', settings.standby);
+    this.withDisks = [...this.nodes, ...this.standbys, ...this.machines];
     this.clients = hostNames('client', clients);
     this.#postgres = postgresHosts(settings.lab);
-    this.servers = [...this.nodes, ...this.machines, ...faultyPostgresHosts(settings.lab)];
+    this.servers = [...this.withDisks, ...faultyPostgresHosts(settings.lab)];
     this.processes = [...settings.processes].flatMap(([name, { faults }]) => (faults ? [name] : []));
     this.faulty = [...this.servers, ...this.processes, ...this.clients];
-    this.all = [
-      ...this.nodes,
-      ...this.machines,
-      ...settings.processes.keys(),
-      ...this.#postgres,
-      ...this.clients,
-    ];
+    this.all = [...this.withDisks, ...settings.processes.keys(), ...this.#postgres, ...this.clients];
   }
 
   /** The hosts that this one may talk to. */
@@ -47,7 +46,7 @@ export class Cast {
   /** The other side of a partition. PostgreSQL has no peers, so it is cut off from its users. */
   outsideOf(inside: readonly string[]): string[] {
     const hasPostgres = inside.some((host) => this.#postgres.includes(host));
-    const others = hasPostgres ? this.all : [...this.nodes, ...this.machines, ...this.#postgres];
+    const others = hasPostgres ? this.all : [...this.withDisks, ...this.#postgres];
     return others.filter((host) => !inside.includes(host));
   }
 

@@ -1,7 +1,7 @@
 /** The faults that a lab's `disturb` causes by hand. */
 import { expectNumber, NUMBER_MAX } from '../expect.ts';
 import type { Hosts } from '../hosts.ts';
-import type { ClientContext, DisturbContext } from '../lab.ts';
+import type { ClientContext, DisturbContext, FailoverCalls } from '../lab.ts';
 import type { Cast } from './cast.ts';
 import type { Injector } from './injector.ts';
 import { type HostFault, type RequestFault, STEPS } from './lab_fault.ts';
@@ -18,7 +18,7 @@ export interface DisturbParts {
 export function disturbContext(
   context: ClientContext,
   { hosts, cast, injector }: DisturbParts,
-): DisturbContext {
+): Omit<DisturbContext, keyof FailoverCalls> {
   const namesOf = (...roles: string[]): string[] =>
     hosts.all.flatMap(({ role, name }) => (roles.includes(role) ? name : []));
   const [processes, withFiles] = [namesOf('process'), namesOf('machine', 'process')];
@@ -33,7 +33,7 @@ export function disturbContext(
     expectNumber('the duration of a fault', forMs, 0);
     return !context.isOver() && injector.inject({ ...fault, forMs });
   };
-  const faults: Omit<DisturbContext, keyof ClientContext> = {
+  const faults: Omit<DisturbContext, keyof ClientContext | keyof FailoverCalls> = {
     crash: (host, forMs) =>
       cause({ kind: processes.includes(host) ? 'kill' : 'crash', node: known('crash', host) }, forMs),
     cutPower: (host, forMs) =>

@@ -48,6 +48,8 @@ export class Injector {
   readonly #lasting = new Set<string>();
   /** Each ends one current fault. */
   readonly #cures = new Set<() => void>();
+  /** The hosts that start again only in the calm. */
+  readonly #lost = new Set<string>();
   #ofRequests: { readonly fault: Outage & RequestFault; left: number }[] = [];
   #isHealed = false;
 
@@ -86,6 +88,13 @@ export class Injector {
         if (end.kind !== 'resume' || process?.generation === generation) this.#apply(end, null);
       });
     return true;
+  }
+
+  /** The host stays down, also if an earlier crash of it ends. */
+  crashUntilCalm(name: string): void {
+    this.inject({ kind: 'crash', node: name, forMs: 0 }, ', and stays down');
+    this.#lost.add(name);
+    this.#cures.add(() => this.#lost.delete(name) && this.#apply({ kind: 'boot', node: name }, null));
   }
 
   /** The fault that hits this request, if one does. */
@@ -133,6 +142,12 @@ export class Injector {
     this.struck.push({ atUs: this.#hosts.scheduler.nowUs, text, ...(fault && { fault }) });
   }
 
+  /** Tells of a step of the operator, in the report too. */
+  announce(text: string): void {
+    this.tell(text);
+    this.#recorder?.onOtherFault(this.#hosts.named('operator').lane, text);
+  }
+
   #count(fault: Outage): void {
     this.faults++;
     this.struckAtUs.set(fault, this.#hosts.scheduler.nowUs);
@@ -165,6 +180,7 @@ export class Injector {
 
   /** @param begun Null for the end of a fault. */
   #apply(action: Fault<string>, begun: Outage | null, aim = ''): void {
+    if (action.kind === 'boot' && this.#lost.has(action.node)) return;
     const host = 'node' in action ? this.#hosts.named(action.node) : null;
     const text =
       action.kind === 'damage' && host?.disk

@@ -88,7 +88,7 @@ function classesOf(cast: Cast, { faults }: LabSettings): Record<RateName, Class>
     processDisconnectEveryMs: [processes, disconnect],
     clockDriftEveryMs: [clocksOf('clockDriftEveryMs'), 'driftEveryMs'],
     clockJumpEveryMs: [clocksOf('clockJumpEveryMs'), 'wallJumpEveryMs'],
-    slowDiskEveryMs: [[...cast.nodes, ...machines], 'slowDiskEveryMs'],
+    slowDiskEveryMs: [cast.withDisks, 'slowDiskEveryMs'],
     diskFullEveryMs: [[...machines, ...processes], 'diskFullEveryMs'],
     failedWriteEveryMs: [machines, 'diskErrorEveryMs'],
     failedSyncEveryMs: [[...machines, ...processes], 'failedSyncEveryMs'],
@@ -149,7 +149,7 @@ class Drawing {
   /** Hits a host right after one of its steps, or all servers at once. */
   aim(): void {
     const [{ cast, rates }, random, host] = [this.#parts, this.random, this.nemesis.pick()];
-    const hasDisk = cast.nodes.includes(host) || cast.machines.includes(host);
+    const hasDisk = cast.withDisks.includes(host);
     const step = random.pick(STEPS.filter((one) => hasDisk || one !== 'sync'));
     const when = { host, step, count: random.between(1, random.pick([1, 3, 8])) };
     const forMs = random.between(1, Math.min(rates.outageMsMax, random.pick([5, 50, 5000])));
@@ -209,7 +209,11 @@ class Drawing {
         return { kind: 'disk-full', node: fault.node, leftBytes: random.below(20) };
       case 'disk-error':
         // A longer count would keep earlier operations in a shrunk scenario. Two reach both syncs of a `save`.
-        return { ...fault, operation: fault.operation === 'read' ? 'write' : fault.operation, after: 1 + (fault.after % 2) };
+        return {
+          ...fault,
+          operation: fault.operation === 'read' ? 'write' : fault.operation,
+          after: 1 + (fault.after % 2),
+        };
       default:
         return fault as HostFault;
     }
