@@ -1,31 +1,45 @@
 /** What is in the cluster? Buckets, keys by prefix, and one key's value, each a page at a time. */
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useContext, useEffect, useRef, useState } from 'preact/hooks';
 import { formatBytes, formatMs, formatPercent } from '../src/display/figures.ts';
 import type { CutCell, KeyList, Table, ValuePage } from '../src/server/admin/console/views.ts';
 import { type Fields, go, linkHere, linkTo, useField } from './address.ts';
 import { bytesOf, call, useCall } from './api.ts';
 import { usePages } from './pager.tsx';
-import { Await, Bar, Grid, Panel } from './parts.tsx';
+import { Await, Bar, Grid, Panel, useReveal } from './parts.tsx';
 import { Rows } from './rows.tsx';
 import { Series } from './series.tsx';
-import { useWordsForNone } from './user.ts';
+import { User, useWordsForNone } from './user.ts';
 
 const WILDCARD = /[*?[]/;
 const ESCAPED: Fields = { n: '\n', r: '\r', t: '\t' };
 
 export function Keys({ fields }: { fields: Fields }) {
-  const start = useCall<string>('start');
-  const bucket = fields.bucket ?? start.value;
+  const start = useCall<string>('start', {}, 'when-cheap');
+  // A bucket that appears later must not replace the one in view.
+  const first = useRef('');
+  first.current ||= start.value ?? '';
+  const bucket = fields.bucket ?? first.current;
   if (bucket) return <Browser bucket={bucket} fields={fields} />;
-  return (
-    <Await loaded={start}>{() => <p class="panel empty">No bucket that you may use has keys.</p>}</Await>
-  );
+  return <Await loaded={start}>{() => <NoBucket />}</Await>;
+}
+
+/** Says why there is no bucket to start in. */
+function NoBucket() {
+  const maySee = useContext(User)?.maySee ?? [];
+  const why = () => {
+    if (!maySee.includes('otherBuckets'))
+      return 'You may not use the default bucket, and lack the right +use to enter another.';
+    if (!maySee.includes('bucketNames'))
+      return 'You may not use the default bucket, and lack the right +list to find another.';
+    return 'No bucket that you may use has keys.';
+  };
+  return <p class="panel empty">{why()}</p>;
 }
 
 /** @param fields `key` begins with `=`, since the empty key is a key too. `find` is what the user has typed. */
 function Browser({ bucket, fields }: { bucket: string; fields: Fields }) {
   const { prefix = '', pattern = '', key = '', find = '' } = fields;
-  const { value: buckets = [] } = useCall<string[]>('buckets');
+  const { value: buckets = [] } = useCall<string[]>('buckets', {}, 'when-cheap');
   const typed = useField(find);
   const searches = useRef(0);
   const search = async (event: Event): Promise<void> => {
@@ -46,7 +60,9 @@ function Browser({ bucket, fields }: { bucket: string; fields: Fields }) {
             onChange={({ currentTarget }) => go(linkTo('keys', { bucket: currentTarget.value }))}
           >
             {[...new Set([...buckets, bucket])].map((name) => (
-              <option value={name}>{name}</option>
+              <option key={name} value={name}>
+                {name}
+              </option>
             ))}
           </select>
           <input
@@ -64,7 +80,11 @@ function Browser({ bucket, fields }: { bucket: string; fields: Fields }) {
       {key === '' ? (
         <p class="panel empty">Choose a key to see its value.</p>
       ) : (
-        <Value key={JSON.stringify([bucket, key])} place={{ bucket, key: key.slice(1) }} />
+        <Value
+          key={JSON.stringify([bucket, key])}
+          place={{ bucket, key: key.slice(1) }}
+          zoom={fields.zoom ?? ''}
+        />
       )}
     </div>
   );
@@ -138,7 +158,7 @@ function Listing({ query, find, chosen }: { query: Fields; find: string; chosen:
                     <a
                       class="row data"
                       aria-current={chosen === `=${id}`}
-                      href={linkHere({ bucket, key: `=${id}`, valuePage: '' })}
+                      href={linkHere({ bucket, key: `=${id}`, valuePage: '', zoom: '' })}
                     >
                       {name}
                     </a>
@@ -154,13 +174,19 @@ function Listing({ query, find, chosen }: { query: Fields; find: string; chosen:
   );
 }
 
-function Value({ place }: { place: Fields }) {
+function Value({ place, zoom }: { place: Fields; zoom: string }) {
   const { from, pager } = usePages('valuePage');
   const page = { ...place, from };
-  const loaded = useCall<ValuePage>('value', page, 'when-cheap');
+  const latest = useCall<ValuePage>('value', { ...page, zoom }, 'when-cheap');
+  // A plot stays while another stretch of it loads, so that its buttons keep the focus.
+  const kept = useRef({ from, loaded: latest });
+  if (latest.value || latest.error || !kept.current.loaded.value?.plot || kept.current.from !== from)
+    kept.current = { from, loaded: latest };
+  const { loaded } = kept.current;
   const { value } = loaded;
+  const element = useReveal();
   return (
-    <div class="value">
+    <div class="value" ref={element}>
       <section class="panel" aria-label="Value">
         {value && (
           <div class="panel-head">
@@ -173,7 +199,7 @@ function Value({ place }: { place: Fields }) {
           </div>
         )}
         {pager(value?.next)}
-        {value?.plot && <Series plot={value.plot} />}
+        {value?.plot && <Series plot={value.plot} zoom={zoom} />}
         {value?.fullness !== undefined && (
           <figure class="sketch">
             <Bar share={value.fullness} />
@@ -182,6 +208,11 @@ function Value({ place }: { place: Fields }) {
         )}
         <Await loaded={loaded}>{({ content }) => <Content content={content} page={page} />}</Await>
       </section>
+      {value?.info && (
+        <Panel title="Settings">
+          <Content content={value.info} page={page} />
+        </Panel>
+      )}
       {value?.groups && (
         <Panel title="Consumer groups" aside="lag: entries not yet delivered">
           <Content content={value.groups} page={page} />

@@ -1,8 +1,11 @@
 /** The parts that several views share. */
 import type { ComponentChildren } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
 import { linkTo } from './address.ts';
 import type { Loaded } from './api.ts';
 import { Rows } from './rows.tsx';
+
+const SIGHT_PIXELS_MIN = 80;
 
 /** @param place Such as `troubleshooting.md#shards`. */
 export function manualLink(place: string): string {
@@ -20,6 +23,25 @@ export function Panel(props: { title: string; aside?: ComponentChildren; childre
       {props.children}
     </section>
   );
+}
+
+/** Scrolls to an element if its top is out of sight when it appears, or when the link to it is clicked again. */
+export function useReveal() {
+  const element = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    const reveal = (): void => {
+      const top = element.current?.getBoundingClientRect().top ?? 0;
+      const headerBottom = document.querySelector('header')?.getBoundingClientRect().bottom ?? 0;
+      if (top < headerBottom || top > innerHeight - SIGHT_PIXELS_MIN) element.current?.scrollIntoView();
+    };
+    const onClick = ({ target }: Event): void => {
+      if (target instanceof Element && target.closest('a.row[aria-current="true"]')) reveal();
+    };
+    reveal();
+    addEventListener('click', onClick);
+    return () => removeEventListener('click', onClick);
+  }, []);
+  return element;
 }
 
 export function Forbidden() {

@@ -9,7 +9,7 @@ import type {
 import { currentPlace, type Fields, go, linkHere, linkTo, useField } from './address.ts';
 import { useCall } from './api.ts';
 import { usePages } from './pager.tsx';
-import { Await, Grid, Panel } from './parts.tsx';
+import { Await, Grid, Panel, useReveal } from './parts.tsx';
 import { useWordsForNone } from './user.ts';
 
 const REFRESH_MS = 5000;
@@ -84,8 +84,9 @@ function Progress({ isBuilding, scannedKeys, pendingVectors }: IndexSummary) {
 function Index({ place }: { place: Place }) {
   const loaded = useCall<IndexPage>('index', place, REFRESH_MS);
   const { value } = loaded;
+  const element = useReveal();
   return (
-    <div class="index-page">
+    <div class="index-page" ref={element}>
       <div class="value">
         <Await loaded={loaded}>
           {({ name, on, prefixes, filter, aliases, fields, skipped, skippedKeys }) => (

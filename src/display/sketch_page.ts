@@ -3,27 +3,30 @@ import type { ClientReply } from '../client/reply_reader.ts';
 import { utf8 } from '../codec/bytes.ts';
 import type { Place } from './collection_page.ts';
 import { escapeName } from './escape.ts';
-import { bytesOf, fieldsOf, inRows, itemsOf, numberOf, textOf } from './replies.ts';
+import { bytesOf, fieldsOf, inRows, itemsOf, textOf } from './replies.ts';
+import { readSeriesPlot, type SeriesPlace, type SeriesPlot } from './series_plot.ts';
 
-/** A page of a series has about so many samples, in at most so many points. */
-const PAGE_SAMPLES = 1_000_000;
-const POINTS_MAX = 500;
-const BUCKETS_MS = [1, 10, 100, 1000, 10_000, 60_000, 600_000, 3_600_000, 21_600_000, 86_400_000];
 const NAME_BYTES_SHOWN = 200;
 const ITEMS_SHOWN = 100;
+const QUANTILES = {
+  min: '0',
+  p1: '0.01',
+  p25: '0.25',
+  median: '0.5',
+  p75: '0.75',
+  p90: '0.9',
+  p99: '0.99',
+  'p99.9': '0.999',
+  max: '1',
+};
 
-export interface SeriesPlot {
-  /** Each point is the mean of the samples in so long a time. With 0 it is a sample. */
-  readonly bucketMs: number;
-  /** A value that is not finite is null. */
-  readonly points: readonly (readonly [timeMs: number, value: number | null])[];
-}
+export type { SeriesPlot };
 
 export interface SketchPage {
   readonly name: string;
   /** Such as `Bloom filter of 3 items`. */
   readonly summary: string;
-  /** The names and values of its INFO, escaped. */
+  /** The names and values of its INFO, escaped. The quantiles of a t-digest come first. */
   readonly fields: readonly (readonly [string, string])[];
   /** The share of a filter's present capacity that is used. */
   readonly fullness?: number;
@@ -76,7 +79,7 @@ const SKETCHES: Readonly<Record<string, Sketch | undefined>> = {
 };
 
 /** Returns null for any other type. @param type The answer of TYPE. */
-export async function readSketchPage(place: Place, type: string): Promise<SketchPage | null> {
+export async function readSketchPage(place: SeriesPlace, type: string): Promise<SketchPage | null> {
   const sketch = SKETCHES[type];
   if (sketch === undefined) return null;
   const { name, verb, noun, capacity } = sketch;
@@ -84,12 +87,17 @@ export async function readSketchPage(place: Place, type: string): Promise<Sketch
   const texts = fieldsOf(info);
   const figure: Figure = (field) => Number(texts.get(field));
   const count = sketch.count(figure);
+  const quantiles = type === 'TDIS-TYPE' && count > 0 ? await readQuantiles(place) : [];
+  const times = [figure('firstTimestamp'), figure('lastTimestamp')] as const;
   return {
     name,
     summary: `${name} of ${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`,
-    fields: inRows(itemsOf(info), 2).map(([field, value]) => [textOf(field), shown(value)]),
+    fields: [
+      ...quantiles,
+      ...inRows(itemsOf(info), 2).map(([field, value]) => [textOf(field), shown(value)] as const),
+    ],
     ...(capacity && { fullness: count / capacity(figure) }),
-    ...(type === 'TSDB-TYPE' && count > 0 ? await readPlot(place, figure) : { next: null }),
+    ...(type === 'TSDB-TYPE' && count > 0 ? await readSeriesPlot(place, count, times) : { next: null }),
   };
 }
 
@@ -100,25 +108,9 @@ function cuckooSlots(figure: Figure): number {
   return firstSlots * (rate <= 1 ? parts : (rate ** parts - 1) / (rate - 1));
 }
 
-/** The first page has the latest samples. `from` is the time of a page's last sample. */
-async function readPlot(
-  { ask, key, from }: Place,
-  figure: Figure,
-): Promise<Pick<SketchPage, 'plot' | 'next'>> {
-  const [samples, firstMs, lastMs] = ['totalSamples', 'firstTimestamp', 'lastTimestamp'].map(figure);
-  const toMs = from === '' ? lastMs : Number(from);
-  const fromMs = Math.max(firstMs, toMs - Math.ceil(((lastMs - firstMs) * PAGE_SAMPLES) / samples));
-  // The first and the last bucket may be cut.
-  const leastMs = Math.ceil((toMs - fromMs + 1) / (POINTS_MAX - 1));
-  const bucketMs = samples <= POINTS_MAX ? 0 : (BUCKETS_MS.find((ms) => ms >= leastMs) ?? leastMs);
-  const aggregation = bucketMs === 0 ? [] : ['AGGREGATION', 'avg', `${bucketMs}`];
-  const range = await ask('TS.RANGE', key, `${fromMs}`, `${toMs}`, 'COUNT', `${POINTS_MAX}`, ...aggregation);
-  const points = itemsOf(range).map((sample): SeriesPlot['points'][number] => {
-    const [time, text] = itemsOf(sample);
-    const value = Number(textOf(text));
-    return [numberOf(time), Number.isFinite(value) ? value : null];
-  });
-  return { plot: { bucketMs, points }, next: fromMs > firstMs ? `${fromMs - 1}` : null };
+async function readQuantiles({ ask, key }: Place): Promise<[string, string][]> {
+  const values = await ask('TDIGEST.QUANTILE', key, ...Object.values(QUANTILES));
+  return Object.keys(QUANTILES).map((name, at) => [name, shown(itemsOf(values)[at])]);
 }
 
 /** A series' labels and rules are lists of lists. */

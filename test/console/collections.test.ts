@@ -43,19 +43,74 @@ it('the console describes a filter or a sketch', async () => {
   }
 });
 
-it('the consoles plot a long series by its means', async () => {
+it('the consoles plot a long series by buckets', async () => {
   const ask = askNewNode();
   await ask('TS.CREATE', 's');
   await ask('TS.MADD', ...Array.from({ length: 1000 }, (_none, at) => ['s', `${1000 * at}`, `${at}`]).flat());
   const { plot, next } = (await readSketchPage({ ask, key: utf8('s'), from: '' }, 'TSDB-TYPE')) ?? {};
   expect([plot?.bucketMs, plot?.points.length, plot?.points.at(-1), next]).toEqual([
-    10_000,
-    100,
-    [990_000, 994.5],
+    5000,
+    200,
+    [995_000, 997, 995, 999],
     null,
   ]);
   const { head } = (await readValue(ask, utf8('s'), 'preview')) ?? expect.fail('no value');
-  expect(fromUtf8(head)).toMatch(/^▁+▂+▃+▄+▅+▆+▇+█+\nbetween 4.5 and 994.5\n/);
+  expect(fromUtf8(head)).toMatch(/^▁+▂+▃+▄+▅+▆+▇+█+\nbetween 2 and 997\n/);
+});
+
+/** @param samples Seconds and values. */
+async function plotOf(samples: readonly (readonly [number, string])[], zoom = '') {
+  const ask = askNewNode();
+  await ask('TS.CREATE', 's');
+  for (const [second, value] of samples.filter(([, text]) => text.endsWith('inf')))
+    await ask('TS.ADD', 's', `${Math.round(1000 * second)}`, value);
+  const others = samples.filter(([, text]) => !text.endsWith('inf'));
+  await ask('TS.MADD', ...others.flatMap(([second, value]) => ['s', `${Math.round(1000 * second)}`, value]));
+  const page = await readSketchPage({ ask, key: utf8('s'), from: '', zoom }, 'TSDB-TYPE');
+  return page?.plot ?? expect.fail('no plot');
+}
+
+const samplesOf = (count: number, sample: (at: number) => [number, string]) =>
+  Array.from({ length: count }, (_none, at) => sample(at));
+
+it.each([
+  ['a pause between samples', 1, samplesOf(100, (at) => [at < 50 ? at : at + 1800, '1'])],
+  ['a pause between buckets', 1, samplesOf(2000, (at) => [at < 50 ? at : at + 1800, '1'])],
+  ['a pause between the only two buckets', 1, samplesOf(600, (at) => [at < 599 ? at + 1 : 1e9, '1'])],
+  ['a bucket of NaN', 1, samplesOf(2000, (at) => [at, at >= 50 && at < 55 ? 'nan' : '1'])],
+  ['a missed sample', 0, samplesOf(100, (at) => [at < 50 ? at : at + 1, '1'])],
+  [
+    'samples that are further apart than buckets',
+    0,
+    samplesOf(700, (at) => [at < 600 ? at / 100 : 3 * (at - 598), '1']),
+  ],
+])('the line of a plot with %s breaks %i times', async (_name, breaks, samples) => {
+  const { points } = await plotOf(samples);
+  expect(points.filter(([, mean]) => mean === null)).toHaveLength(breaks);
+});
+
+it('the plot of a constant is flat', async () => {
+  const { points } = await plotOf(samplesOf(4000, (at) => [at, '0.1']));
+  expect(new Set(points.flatMap(([, ...values]) => values))).toEqual(new Set([0.1]));
+});
+
+it('a plot keeps spikes and values that are not finite, and a zoom has the samples', async () => {
+  const odd: Record<number, string> = { 101: '1000', 102: 'nan', 201: 'inf', 301: '-inf' };
+  const samples = samplesOf(1000, (at) => [at, odd[at] ?? '0']);
+  const { points, notFinite } = await plotOf(samples);
+  expect([points[20], points[40]]).toEqual([
+    [100_000, 250, 0, 1000],
+    [200_000, null, 0, null],
+  ]);
+  expect(notFinite).toEqual({ NaN: [100_000], inf: [200_000], '-inf': [300_000] });
+  expect(await plotOf(samples, '101000-102000')).toMatchObject({
+    bucketMs: 0,
+    points: [
+      [101_000, 1000, 1000, 1000],
+      [102_000, null, null, null],
+    ],
+    notFinite: { NaN: [102_000] },
+  });
 });
 
 it('the console shows the type, the size and the first members of a collection', async () => {

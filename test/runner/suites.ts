@@ -128,7 +128,7 @@ const TABLE = {
     paths: [...sources('server/admin display/page'), 'web/'],
     smoke: tests('web/calls'),
     release: tests(`
-      web/backup_health.alone web/browser.alone`),
+      web/backup_health.alone web/browser.alone web/keys_browser`),
   },
   playground: {
     paths: [...sources('display/page'), 'sim/', ...pages('playground')],

@@ -22,6 +22,8 @@ const COMMANDS: Record<Subject, string> = {
   slow: 'slowlog|get',
   clients: 'client|list',
   keys: 'scan',
+  bucketNames: 'list',
+  otherBuckets: 'use',
   indexes: 'ft._list',
 };
 

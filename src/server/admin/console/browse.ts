@@ -1,13 +1,15 @@
 /** Reads keys and their values for the console, a page at a time whatever their size. */
+import { ClientError } from '../../../client/client_error.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
 import { utf8 } from '../../../codec/bytes.ts';
-import { type Cell, type Place as PagePlace, readCollectionPage } from '../../../display/collection_page.ts';
+import { type Cell, MEMBERS_MAX, readCollectionPage } from '../../../display/collection_page.ts';
 import { escapeBytes, escapeName, escapeText, fromLatin1, toLatin1 } from '../../../display/escape.ts';
 import { formatBytes } from '../../../display/figures.ts';
 import { prettyJson } from '../../../display/json.ts';
 import { type KeyQuery, readKeyPage } from '../../../display/key_page.ts';
 import type { Ask } from '../../../display/replies.ts';
 import { bytesOf, fieldsOf, inRows, itemsOf, numberOf, textOf } from '../../../display/replies.ts';
+import type { SeriesPlace } from '../../../display/series_plot.ts';
 import { readSketchPage } from '../../../display/sketch_page.ts';
 import { checksumOf, headOf, keyName, SHOWN_BYTES, shownExactly } from './names.ts';
 import type { KeyList, Table, ValuePage } from './views.ts';
@@ -18,7 +20,7 @@ const ENTRY_FIELDS_SHOWN = 20;
 const GROUPS_SHOWN = 1000;
 const TRAIL_MAX = 32;
 
-interface Place extends PagePlace {
+interface Place extends SeriesPlace {
   /** Asks for a page of this `CutCell` of the page at `from`, beginning at the byte `memberFrom`. */
   readonly member?: string;
   readonly memberFrom?: string;
@@ -51,7 +53,9 @@ export async function readValuePage(place: Place): Promise<ValuePage> {
   const sketch = await readSketchPage(place, type);
   if (sketch !== null) {
     const { name: _name, fields, ...shown } = sketch;
-    return { ...head, ...shown, content: { titles: ['Field', 'Value'], rows: fields } };
+    const info = { titles: ['Field', 'Value'], rows: fields };
+    if (type === 'TopK-TYPE') return { ...head, ...shown, info, ...(await readTopItems(place)) };
+    return { ...head, ...shown, content: info };
   }
   const page = await readCollectionPage(place, type, PAGE_BYTES);
   if (page === null) return { ...head, summary: '', content: 'There is no such key.', next: null };
@@ -70,6 +74,30 @@ async function readString({ ask, key, from }: Place): Promise<TextPage> {
   const [start, size] = [Number(from), numberOf(await ask('STRLEN', key))];
   const read = bytesOf(await ask('GETRANGE', key, `${start}`, `${start + STRING_PAGE_BYTES + 3}`));
   return textPageOf(read, start, size);
+}
+
+/** TOPK.LIST has no cursor, so each page reads all items. */
+async function readTopItems(place: Place): Promise<Pick<ValuePage, 'content' | 'next'>> {
+  let items: readonly ClientReply[];
+  try {
+    items = itemsOf(await place.ask('TOPK.LIST', place.key, 'WITHCOUNT'));
+  } catch (error) {
+    // The list may be too long for one answer.
+    if (!(error instanceof ClientError) || error.message.startsWith('NOPERM')) throw error;
+    return { content: `The items cannot be listed: ${error.message}`, next: null };
+  }
+  const start = Number(place.from);
+  const end = start + MEMBERS_MAX;
+  const rows = inRows(items.slice(2 * start, 2 * end), 2).map(([item, count], at) => [
+    `${start + at + 1}`,
+    bytesOf(item),
+    numberOf(count).toLocaleString('en'),
+  ]);
+  if (place.member) return readMember(rows.flat(), place);
+  return {
+    content: { titles: ['Rank', 'Item', 'Estimated count'], rows: rows.map((row) => row.map(showCell)) },
+    next: 2 * end < items.length ? `${end}` : null,
+  };
 }
 
 /** Finds the member by its checksum, since another may have taken its place. */

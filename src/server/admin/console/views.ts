@@ -52,7 +52,7 @@ export interface Overview {
 }
 
 /** What needs a right of its own. */
-export type Subject = 'status' | 'keys' | 'indexes' | keyof NodeLists;
+export type Subject = 'status' | 'keys' | 'bucketNames' | 'otherBuckets' | 'indexes' | keyof NodeLists;
 
 export interface Identity {
   readonly user: string;
@@ -136,6 +136,8 @@ export interface ValuePage extends Pick<SketchPage, 'fullness' | 'plot'> {
   /** Negative if the key does not expire. */
   readonly ttlMs: number;
   readonly content: Table | string;
+  /** The INFO of a top-k list, whose content is its items. */
+  readonly info?: Table;
   /** A stream's consumer groups. */
   readonly groups?: Table;
   /** The position of the next page, or null after the last. */

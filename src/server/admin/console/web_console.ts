@@ -79,9 +79,11 @@ const DATA_ROUTES = new Map<string, Route>([
   [
     'value',
     (call) => {
-      const [key, from, member, memberFrom] = ['key', 'from', 'member', 'memberFrom'].map(call.field);
+      const [key, from, zoom, member, memberFrom] = ['key', 'from', 'zoom', 'member', 'memberFrom'].map(
+        call.field,
+      );
       return asUser(call, ({ ask }) =>
-        readValuePage({ ask, key: fromLatin1(key), from, member, memberFrom }),
+        readValuePage({ ask, key: fromLatin1(key), from, zoom, member, memberFrom }),
       );
     },
   ],
