@@ -38,7 +38,7 @@ export class LabSearch {
     this.#lab = lab;
     this.#values = values;
     for (const signal of SIGNALS)
-      process.once(signal, () => {
+      process.on(signal, () => {
         this.#isStopped = true;
       });
   }

@@ -115,8 +115,15 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     ...(untilMarks !== undefined && { enough: { seeds: untilMarks, marks: declaredMarks('sometimes') } }),
     coverage: values.coverage === true,
   });
-  // The first signal ends the campaign with a summary. The second exits at once.
-  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => campaign.stop());
+  // A signal ends the campaign with a summary, and a second Ctrl-C exits at once. `timeout` sends its SIGTERM twice.
+  const stop = (signal: string): void => {
+    process.stderr.write(`\n${signal}: the campaign ends after its running seeds\n`);
+    campaign.stop();
+  };
+  process
+    .once('SIGINT', stop)
+    .once('SIGTERM', stop)
+    .on('SIGTERM', () => {});
   const summary = await campaign.run();
   process.stdout.write(values.json ? `${JSON.stringify(summary, null, 2)}\n` : formatSummary(summary));
   return summary.ok ? 0 : 1;

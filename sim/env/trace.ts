@@ -46,8 +46,8 @@ export class Trace {
   }
 
   /** As `event`, with an arbitrary name that is not cached, such as a path. */
-  named(label: string, name: string, a = 0, b = 0): void {
-    this.#fold(hashText(label), a, b, hashText(name));
+  named(label: string, name: string, a = 0, b = 0, hashed = name): void {
+    this.#fold(hashText(label), a, b, hashText(hashed));
     this.probe?.onEvent(label, name, a, b);
     if (this.onLine !== null) this.onLine(`${(this.#timeUs / 1000).toFixed(3)} ${label} ${name} ${a} ${b}`);
   }

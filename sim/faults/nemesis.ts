@@ -12,6 +12,8 @@ export interface Target<Host> {
   readonly hosts: readonly Host[];
   /** The hosts from which a partition cuts these off. Default: the others of `hosts`. */
   readonly outsideOf?: (inside: readonly Host[]) => readonly Host[];
+  /** Whether a partition that has drawn all hosts or none takes one host instead. */
+  readonly hasTwoSides?: boolean;
   /** The kinds of files whose operations fail. */
   readonly files: readonly (FileKind | 'any')[];
   /** The share of crashes in which the machine keeps its power. */
@@ -218,7 +220,9 @@ export class Nemesis<Host> {
   #partition(how: 'both ways' | 'one way'): void {
     const [leader, random] = [this.#target.leader(), this.#random];
     const alone = leader !== null && random.chance(500);
-    const inside = this.#hosts.filter((host) => (alone ? host === leader : random.chance(500)));
+    const drawn = this.#hosts.filter((host) => (alone ? host === leader : random.chance(500)));
+    const isOneSided = drawn.length === 0 || drawn.length === this.#hosts.length;
+    const inside = isOneSided && this.#target.hasTwoSides ? [this.pick()] : drawn;
     const outside = this.#target.outsideOf?.(inside) ?? this.#hosts.filter((host) => !inside.includes(host));
     const inward = random.chance(500);
     const routes: Route<Host>[] = [];

@@ -45,6 +45,16 @@ export function outcomeOfError(thrown: unknown, depth = 0): 'fail' | 'unknown' |
   return outcomes.length === 0 || outcomes.includes(null) ? null : 'unknown';
 }
 
+/** Whether a full or failing disk explains this error, or one that it wraps. `FAILED` is the embedded store's code after such an error. */
+export function isDiskFailure(thrown: unknown, depth = 0): boolean {
+  if (typeof thrown !== 'object' || thrown === null || depth > CAUSES_MAX) return false;
+  const { code, errno, cause } = thrown as Record<string, unknown>;
+  if (code === 'FAILED' || [code, errno].some((name) => name === 'EIO' || name === 'ENOSPC')) return true;
+  return (thrown instanceof AggregateError ? thrown.errors : [cause]).some((inner) =>
+    isDiskFailure(inner, depth + 1),
+  );
+}
+
 /** The lines of a stack trace that lie outside Node and the lab's own machinery. */
 export function placesIn(stack: string | undefined): string[] {
   return (stack ?? '')

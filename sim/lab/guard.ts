@@ -87,11 +87,9 @@ export class Guard {
   readonly #options: GuardOptions;
   readonly #undo: (() => void)[] = [];
   #isReporting = false;
-  /** The calls of `process.nextTick` since `settled` last looked. */
-  #ticks = 0;
   #promises = 0;
 
-  /** Watches until `close`. Nothing else may run in this thread meanwhile. */
+  /** Watches until `close`. */
   constructor(options: GuardOptions) {
     this.#options = options;
     for (const [owner, prefix, names, kind] of sources())
@@ -111,25 +109,10 @@ export class Guard {
     this.#undo.push(() => hook.disable());
   }
 
-  /** Resolves when no promise callback and no tick is left. A tick that a microtask queues runs only after all microtasks. */
-  settled(): Promise<void> {
-    return new Promise((resolve) => {
-      const queue = (): void => process.nextTick(look);
-      const look = (): void => {
-        const wasAlone = this.#ticks === 1;
-        this.#ticks = 0;
-        if (wasAlone) this.#promises = 0;
-        if (wasAlone) resolve();
-        else queueMicrotask(queue);
-      };
-      queueMicrotask(queue);
-    });
-  }
-
-  /** Resets the count of promises between two steps of a lab with processes, whose limit is ten times as high. */
-  onSettled(): void {
+  /** Resets the count of promises between two steps. With processes, its limit is ten times as high. */
+  onSettled(hasProcesses: boolean): void {
     // An application may well await once for each row of a large table.
-    this.#promises = -9 * PROMISES_MAX;
+    this.#promises = hasProcesses ? -9 * PROMISES_MAX : 0;
   }
 
   close(): void {
@@ -161,7 +144,6 @@ export class Guard {
   }
 
   #onResource(type: string, resource: object): void {
-    if (type === 'TickObject') this.#ticks++;
     if (type === 'PROMISE' && ++this.#promises > PROMISES_MAX) this.#stopSpinning();
     const { asyncWrapProviders } = asyncHooks as unknown as { asyncWrapProviders: object };
     if (HARMLESS.has(type) || !(type in asyncWrapProviders || type in TIMERS)) return;

@@ -153,9 +153,9 @@ export class Hosts {
     return host;
   }
 
-  note(label: string, name: string, lane = 0): void {
+  note(label: string, name: string, lane = 0, hashed = name): void {
     this.trace.setTime(this.scheduler.nowUs);
-    this.trace.named(label, name, lane);
+    this.trace.named(label, name, lane, 0, hashed);
   }
 
   /** The half-open connections and unanswered commands, as lines to append to a message. */

@@ -2,14 +2,20 @@
 import { inspect } from 'node:util';
 
 const TEXT_LENGTH_MAX = 200;
+const DEPTH_OF_CIRCLE = 100;
 
 /** Like `JSON.stringify`, but refuses what that would silently change. @throws TypeError */
 export function strictJson(what: string, value: unknown): string {
-  return JSON.stringify(value, function (this: Record<string, unknown>, key: string) {
-    const part = this[key];
-    if (isPlain(part) || (part === undefined && key !== '' && !Array.isArray(this))) return part;
-    throw new TypeError(`${what} must be JSON, but holds ${show(part)}`);
-  });
+  const check = (part: unknown, depth: number): void => {
+    if (!isPlain(part)) throw new TypeError(`${what} must be JSON, but holds ${show(part)}`);
+    // `JSON.stringify` names a circle.
+    if (depth === DEPTH_OF_CIRCLE) JSON.stringify(part);
+    if (Array.isArray(part)) for (const item of part) check(item, depth + 1);
+    else if (typeof part === 'object' && part !== null)
+      for (const member of Object.values(part)) if (member !== undefined) check(member, depth + 1);
+  };
+  check(value, 0);
+  return JSON.stringify(value);
 }
 
 function isPlain(value: unknown): boolean {

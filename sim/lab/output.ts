@@ -49,11 +49,12 @@ export class Output {
     this.#listeners.add(listener);
   }
 
-  add({ name, lane }: Host, stream: OutputLine['stream'], raw: string): void {
+  add({ name, lane, role }: Host, stream: OutputLine['stream'], raw: string): void {
     const text = stripVTControlCharacters(raw).replace(/\r$/, '');
     const line = { atMs: this.#hosts.scheduler.nowUs / US_PER_MS, host: name, stream, text };
     this.lines.push(line);
-    this.#hosts.note('print', text, lane);
+    // A machine's logger may print the real time, if the lab tolerates that.
+    this.#hosts.note('print', text, lane, role === 'machine' ? '' : text);
     for (const listener of this.#listeners) listener(line);
   }
 }

@@ -1,14 +1,7 @@
-/**
- * Runs a lab whose code may be `async`.
- *
- * A run never returns to the event loop: between two events it only waits for `process.nextTick`, which comes when all promises
- * have settled. So no real timer or I/O can slip in, and nothing else in the thread runs while the guard watches. A lab with
- * processes needs more of Node's own order: see `turns.ts`.
- */
+/** Runs a lab whose code may be `async`. Between two events all its promises settle: see `turns.ts`. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RunResult } from '../database/world/result.ts';
 import type { Recorder } from '../report/recorder.ts';
-import { describeError } from './errors.ts';
 import { Guard } from './guard.ts';
 import type { LabSource } from './lab.ts';
 import { captureConsole } from './machine_console.ts';
@@ -18,7 +11,7 @@ import { Sources } from './runtime/sources.ts';
 import { drawScenario, type LabScenario } from './scenario.ts';
 import { type LabSettings, settingsOf } from './settings.ts';
 import { describeTimeline } from './timeline.ts';
-import { Turns, takeOver } from './turns.ts';
+import { Turns } from './turns.ts';
 import { LabWorld } from './world.ts';
 
 export interface PlayOptions {
@@ -73,13 +66,7 @@ async function playAlone(
       options.onLine?.(line);
       isPrinting = false;
     });
-  const onError = (error: unknown, origin = 'unhandledRejection'): void =>
-    world?.fail(
-      'exception',
-      `${origin === 'unhandledRejection' ? 'nobody awaits a promise that was rejected: ' : ''}${describeError(error)}`,
-    );
-  const turns = new Turns(onError);
-  const stopListening = sources === null ? takeOver('unhandledRejection', (error) => onError(error)) : null;
+  const turns = new Turns((error, origin) => world?.onUncaught(error, origin === 'unhandledRejection'));
   const guard = new Guard({
     tolerate: settings.lab.tolerate ?? [],
     isWatched: () => turns.isInLab && !isPrinting && world?.isInNode !== true,
@@ -101,17 +88,12 @@ async function playAlone(
     using _console = captureConsole(world, () => turns.isInLab && !isPrinting);
     options.onWorld?.(world);
     const steps = world.steps();
-    if (sources === null) for (const _event of steps) await guard.settled();
-    else
-      await turns.run(() => {
-        guard.onSettled();
-        return steps.next().done === true;
-      });
+    await turns.run(() => {
+      guard.onSettled(sources !== null);
+      return steps.next().done === true;
+    });
   } finally {
     guard.close();
-    // Node reports unhandled rejections only now.
-    await nextTurn();
-    stopListening?.();
   }
   return { result: resultOf(world, scenario), settings, scenario, world };
 }

@@ -2,7 +2,7 @@
 
 import { assert } from '../../src/base/assert.ts';
 import { PORT, PROXY_PORT, urlOf } from './cluster.ts';
-import { describeError } from './errors.ts';
+import { describeError, isDiskFailure } from './errors.ts';
 import { type Injector, RESTART_MS } from './faults/injector.ts';
 import { type Environment, type Host, type Hosts, labelOf } from './hosts.ts';
 import type { ClientContext } from './lab.ts';
@@ -188,7 +188,8 @@ export class Processes {
     flush();
     const hasFailed =
       'uncaught' in exit || (exit.code !== 0 && (downMs === null || exit.code !== ENDED_BY_SIGTERM));
-    const restarts = restart === 'always' || ((restart === 'on-failure' || host.hasDiskFailed) && hasFailed);
+    const isOfDisk = host.hasDiskFailed && (!('uncaught' in exit) || isDiskFailure(exit.uncaught));
+    const restarts = restart === 'always' || ((restart === 'on-failure' || isOfDisk) && hasFailed);
     injector.onExit(host, exit.code, downMs ?? (restarts ? RESTART_MS : null));
     if (!hasFailed || restarts) return;
     const last = this.output.lines.findLast((line) => line.host === host.name);

@@ -1,5 +1,5 @@
 /**
- * Runs each step of a lab with processes in a callback of Node's event loop. Only then does Node order ticks and promises as it
+ * Runs each step of a lab in a callback of Node's event loop. Only then does Node order ticks and promises as it
  * does in production, and report an unhandled rejection before the next step.
  *
  * Steps are queued in batches, since immediates that are queued together run with no other callback between them. So whatever
@@ -85,10 +85,7 @@ export class Turns {
 }
 
 /** Returns a function that restores the other listeners, such as a test runner's. */
-export function takeOver(
-  event: string,
-  listener: (error: unknown, promise: Promise<unknown>) => void,
-): () => void {
+function takeOver(event: string, listener: (error: unknown, promise: Promise<unknown>) => void): () => void {
   const emitter: NodeJS.EventEmitter = process;
   const others = emitter.rawListeners(event) as (() => void)[];
   emitter.removeAllListeners(event).on(event, listener);

@@ -8,7 +8,7 @@ import { outcomeOfError, RefusedByMachine } from './errors.ts';
 import type { Host, Hosts } from './hosts.ts';
 import { show } from './json.ts';
 import type { ClientContext } from './lab.ts';
-import { type PlannedOperation, US_PER_MS } from './scenario.ts';
+import { type LabScenario, type PlannedOperation, US_PER_MS } from './scenario.ts';
 import type { LabSettings } from './settings.ts';
 
 /** An operation that has started. Its outcome is unknown until it ends otherwise. */
@@ -37,14 +37,18 @@ export class Workload {
   readonly #hosts: Hosts;
   /** The operations that each client has yet to start, the next one last. */
   readonly #waiting = new Map<number, PlannedOperation[]>();
-  readonly #count: number;
+  /** The operations that have not started, and are not left out. */
+  #left: number;
+  /** Scenarios of 2.0.0 perform all their operations. */
+  readonly #leavesOut: boolean;
   /** What became of the operations that started in the calm. */
   #sinceCalm: 'none ended' | 'none answered' | 'answered' = 'none ended';
 
-  constructor(settings: LabSettings, operations: readonly PlannedOperation[], hosts: Hosts) {
+  constructor(settings: LabSettings, { operations, draws }: LabScenario, hosts: Hosts) {
     this.#settings = settings;
     this.#hosts = hosts;
-    this.#count = operations.length;
+    this.#left = operations.length;
+    this.#leavesOut = draws === 'by time';
     for (const planned of operations.toReversed()) {
       if (!this.#waiting.has(planned.client)) this.#waiting.set(planned.client, []);
       this.#waiting.get(planned.client)?.push(planned);
@@ -52,7 +56,7 @@ export class Workload {
   }
 
   get isDone(): boolean {
-    return this.performed.length === this.#count && this.running.size === 0;
+    return this.#left === 0 && this.running.size === 0;
   }
 
   /** False if no operation of the calm was answered, not even one that had waited `recoveryMs`. */
@@ -79,8 +83,20 @@ export class Workload {
       // Not `sleep`, since a drifting clock must not move the operations of a scenario.
       await new Promise<void>((resolve) => this.#hosts.scheduler.after(waitUs, process.guard(resolve)));
       waiting.pop();
-      await this.#perform(next, context);
+      this.#left--;
+      if (!this.#isTooLate(dueUs)) await this.#perform(next, context);
     }
+  }
+
+  /** A client that has fallen behind stops in the middle of the calm like the others, once the service has shown that it works. */
+  #isTooLate(dueUs: number): boolean {
+    const quietUs = this.calmUs + (this.#settings.calmMs * US_PER_MS) / 2;
+    return (
+      this.#leavesOut &&
+      this.#sinceCalm === 'answered' &&
+      dueUs < quietUs &&
+      this.#hosts.scheduler.nowUs > quietUs
+    );
   }
 
   onRequest(client: number): void {

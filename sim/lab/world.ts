@@ -16,7 +16,7 @@ import { SimCrash } from '../env/process.ts';
 import type { Recorder } from '../report/recorder.ts';
 import { connectTo, type NodeStart, split, startNode, startProxy, urlOf } from './cluster.ts';
 import { clientContext, type Drivers, machineContext, type Topology } from './contexts.ts';
-import { describeError, outcomeOfError, placesIn } from './errors.ts';
+import { describeError, isDiskFailure, outcomeOfError, placesIn } from './errors.ts';
 import { Failover } from './failover.ts';
 import { Cast } from './faults/cast.ts';
 import { disturbContext } from './faults/disturb_context.ts';
@@ -124,7 +124,7 @@ export class LabWorld {
       this.#recorder,
     );
     this.marks = new Marks(this.hosts, this.injector, scenario);
-    this.workload = new Workload(settings, scenario.operations, this.hosts);
+    this.workload = new Workload(settings, scenario, this.hosts);
     this.processes = new Processes({
       settings,
       nodes: scenario.nodes,
@@ -158,6 +158,15 @@ export class LabWorld {
       check,
       message: message + (STANDSTILLS.has(check) ? this.hosts.describeWaiting() : ''),
     };
+  }
+
+  /** Takes an error of the lab's own code that only Node has seen. */
+  onUncaught(error: unknown, isRejection: boolean): void {
+    if (!this.#endsAtDiskError(this.hosts.running, error))
+      this.fail(
+        'exception',
+        `${isRejection ? 'nobody awaits a promise that was rejected: ' : ''}${describeError(error)}`,
+      );
   }
 
   /** The whole run, with its checks. */
@@ -484,13 +493,17 @@ export class LabWorld {
     return this.#isOver || this.failure !== null;
   }
 
+  /** Restarts a machine that has left an error of its disk uncaught. */
+  #endsAtDiskError(host: Host | null, error: unknown): boolean {
+    if (host?.role !== 'machine' || !host.hasDiskFailed || !isDiskFailure(error)) return false;
+    this.injector.onDiskError(host, toError(error).message);
+    return true;
+  }
+
   #onThrown(host: Host, error: unknown): void {
     // Code of a crashed process has used that process's disk or network.
     if (error instanceof SimCrash || this.failure !== null) return;
-    if (host.role === 'machine' && host.hasDiskFailed) {
-      this.injector.onDiskError(host, toError(error).message);
-      return;
-    }
+    if (this.#endsAtDiskError(host, error)) return;
     this.thrown = { host, error };
     const running = host.role === 'client' ? this.workload.running.get(host.number) : undefined;
     const during = running === undefined ? '' : `, performing ${describeModelOp(running.call.op)}`;

@@ -7,10 +7,12 @@ import type { Scenario } from './scenario.ts';
 export class DrawnScenario implements Scenario {
   readonly seed: string;
   readonly data: LabScenario;
-  /** The check that has failed first. A drawn scenario shares it with all that are shrunk from it. */
-  readonly origin: { check: string | null };
+  /** The drawn scenario from which this one is shrunk, if it is. */
+  readonly origin: DrawnScenario | null;
+  /** The check that it has failed last. */
+  failedCheck: string | null = null;
 
-  constructor(data: LabScenario, origin: DrawnScenario['origin'] = { check: null }) {
+  constructor(data: LabScenario, origin: DrawnScenario | null = null) {
     this.seed = data.seed;
     this.data = data;
     this.origin = origin;

@@ -43,8 +43,8 @@ export async function holds<Op>(
   const { result } = await play(lab, data);
   if (result.failure === null) return;
   // Shrinking must not drift to another failure, such as that of a run without operations.
-  origin.check ??= result.failure.check;
-  if (result.failure.check !== origin.check) return;
+  if (result.failure.check !== (origin?.failedCheck ?? result.failure.check)) return;
+  drawn.failedCheck = result.failure.check;
 
   const { folder = '.' } = options;
   const name = join(folder, `failure-${data.seed.replaceAll(/[^\w.-]/g, '_')}`);

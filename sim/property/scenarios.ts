@@ -67,7 +67,8 @@ class Scenarios extends Arbitrary<Scenario> {
   }
 
   *shrink(value: Scenario, context: unknown): Generator<Value<Scenario>> {
-    const { data, origin } = value as DrawnScenario;
+    const drawn = value as DrawnScenario;
+    const [{ data }, origin] = [drawn, drawn.origin ?? drawn];
     const earlier = context as Search | undefined;
     // Beside another arbitrary, fast-check may come back to a value that the search has left.
     const search: Search =
@@ -110,7 +111,10 @@ class Scenarios extends Arbitrary<Scenario> {
       before = sizeOf(best);
       yield* follow(
         // fast-check follows a failure's `path` without running anything, so no change may depend on what a run has done.
-        smallerScenarios(() => best, () => []),
+        smallerScenarios(
+          () => best,
+          () => [],
+        ),
         NOISES,
       );
       yield* follow(

@@ -64,8 +64,17 @@ export class Cast {
   }
 
   /** The host's connections break, and it reaches nobody. */
+  isolation(host: string, peers = this.peersOf(host)): HostFault {
+    return { ...this.partition([host], peers), resets: true };
+  }
+
+  /** The same, but that a server still reaches the clients. */
   disconnection(host: string): HostFault {
-    return { ...this.partition([host], this.peersOf(host)), resets: true };
+    const isServer = [...this.nodes, ...this.machines, ...this.#postgres].includes(host);
+    return this.isolation(
+      host,
+      this.peersOf(host).filter((peer) => !isServer || !this.clients.includes(peer)),
+    );
   }
 }
 

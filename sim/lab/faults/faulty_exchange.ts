@@ -5,7 +5,6 @@ import type { Host, Hosts } from '../hosts.ts';
 import { type Exchange, exchangeOver } from '../messages.ts';
 import type { Injector } from './injector.ts';
 
-const US_PER_MS = 1000;
 const REQUEST_LENGTH_MAX = 80;
 
 export interface ExchangeParts {
@@ -28,7 +27,7 @@ export function faultyExchange(
     const fault = injector.faultOfRequest(from, machine, () => shortLine(request, REQUEST_LENGTH_MAX));
     if (fault === null) return direct(machine, request, onAnswer);
     const isLate = fault.kind === 'late';
-    hosts.scheduler.after(fault.forMs * US_PER_MS, () =>
+    injector.endAfter(fault.forMs, () =>
       exchangeOver(hosts.attachBeside(from))(machine, request, (line) => {
         if (isLate) process.runAs(generation, () => onAnswer(line));
       }),

@@ -83,7 +83,7 @@ export class Injector {
     this.#apply(aimed, fault, aim);
     const end = endOf(aimed);
     if (end !== null)
-      this.#cureAfter(fault.forMs, () => {
+      this.endAfter(fault.forMs, () => {
         this.#lasting.delete(key);
         if (end.kind !== 'resume' || process?.generation === generation) this.#apply(end, null);
       });
@@ -118,7 +118,7 @@ export class Injector {
     this.tell(`${labelOf(host)} exits with code ${code}`);
     this.#hosts.note('exit', `${host.name} code ${code}`, host.lane);
     host.process.crash();
-    if (downMs !== null) this.#cureAfter(downMs, () => this.#apply({ kind: 'boot', node: host.name }, null));
+    if (downMs !== null) this.endAfter(downMs, () => this.#apply({ kind: 'boot', node: host.name }, null));
   }
 
   /** A machine has left an error of its failing disk uncaught. It runs nothing more, and starts again. */
@@ -153,7 +153,8 @@ export class Injector {
     this.struckAtUs.set(fault, this.#hosts.scheduler.nowUs);
   }
 
-  #cureAfter(ms: number, undo: () => void): void {
+  /** Ends a fault after this time, or with the storm. */
+  endAfter(ms: number, undo: () => void): void {
     const cure = (): void => {
       if (this.#cures.delete(cure)) undo();
     };

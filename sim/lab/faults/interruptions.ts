@@ -7,6 +7,7 @@ import type { LabSettings } from '../settings.ts';
 import type { LabWorld } from '../world.ts';
 import { Cast } from './cast.ts';
 import type { LabFault, Outage, Step, Trigger } from './lab_fault.ts';
+import type { RateName } from './rates.ts';
 
 /** The host is back within the same exchange. */
 const QUICK_MS = 2;
@@ -21,7 +22,8 @@ export function shortScenario(settings: LabSettings, seed: string, count: number
   const drawn = drawScenario(settings, seed);
   if (drawn.operations.length === 0) return { ...drawn, faults: [], rareBranches: false };
   const first = drawn.operations.slice(0, count);
-  const stormMs = Math.ceil((first.at(-1)?.atUs ?? 0) / US_PER_MS) + AFTERMATH_MS;
+  const neededMs = Math.ceil((first.at(-1)?.atUs ?? 0) / US_PER_MS) + AFTERMATH_MS;
+  const stormMs = Math.max(neededMs, settings.lab.disturb === undefined ? 0 : drawn.stormMs);
   const last = [...Map.groupBy(drawn.operations.slice(count), ({ client }) => client).values()].map(
     ([next], at) => ({
       ...next,
@@ -63,6 +65,7 @@ export class Survey {
       shape: 'lose-all',
       forMs,
     });
+    const isOn = (name: RateName): boolean => settings.faults[name] !== 0;
     const ofSteps = this.#steps
       .filter(({ host }) => cast.faulty.includes(host))
       .flatMap((when): LabFault[][] => {
@@ -71,8 +74,10 @@ export class Survey {
           [crash(host, QUICK_MS)],
           [crash(host, LONG_MS)],
           [{ kind: 'pause', node: host, forMs: LONG_MS }],
-          [{ ...cast.disconnection(host), forMs: LONG_MS }],
-          ...(cast.servers.length > 1 ? [cast.servers.map((server) => crash(server, QUICK_MS))] : []),
+          [{ ...cast.isolation(host), forMs: LONG_MS }],
+          ...(cast.servers.length > 1 && isOn('blackoutEveryMs')
+            ? [cast.servers.map((server) => crash(server, QUICK_MS))]
+            : []),
         ];
         const failure = {
           kind: 'disk-error',
@@ -84,14 +89,18 @@ export class Survey {
         } as const;
         return [
           ...outages.map((all) => all.map((outage) => ({ atUs: 0, when, ...outage }))),
-          ...(step === 'sync' && cast.machines.includes(host) ? [[{ atUs: 0, ...failure, forMs: 0 }]] : []),
+          ...(step === 'sync' && cast.machines.includes(host) && isOn('failedSyncEveryMs')
+            ? [[{ atUs: 0, ...failure, forMs: 0 }]]
+            : []),
         ];
       });
     const ofRequests = [...Map.groupBy(this.#requests, (machine) => machine).values()].flatMap((requests) =>
       requests.flatMap((node, at) =>
-        (['late', 'repeat'] as const).flatMap((kind) =>
-          REQUEST_DELAYS_MS.map((forMs) => [{ atUs: 0, kind, node, count: at + 1, forMs }]),
-        ),
+        (['late', 'repeat'] as const)
+          .filter((kind) => isOn(`${kind}EveryMs`))
+          .flatMap((kind) =>
+            REQUEST_DELAYS_MS.map((forMs) => [{ atUs: 0, kind, node, count: at + 1, forMs }]),
+          ),
       ),
     );
     return [...ofSteps, ...ofRequests];

@@ -116,6 +116,7 @@ class Drawing {
     const target: Target<string> = {
       hosts: among,
       outsideOf: (inside) => cast.outsideOf(inside),
+      hasTwoSides: true,
       files: ['any'],
       killPermille: 0,
       after: (us, task) => scheduler.after(us, task),
@@ -204,7 +205,11 @@ class Drawing {
           ? null
           : { ...fault, ppm: Math.trunc((fault.ppm * rates.clockDriftPpmMax) / DRIFT_PPM_MAX) };
       case 'wall-jump':
-        return { ...fault, ms: Math.sign(fault.ms) * (1 + (Math.abs(fault.ms) % rates.clockJumpMsMax)) };
+        return {
+          ...fault,
+          ms:
+            Math.sign(fault.ms) * random.between(1, Math.min(Math.abs(fault.ms) || 1, rates.clockJumpMsMax)),
+        };
       case 'disk-short':
         return { kind: 'disk-full', node: fault.node, leftBytes: random.below(20) };
       case 'disk-error':

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { type DisturbContext, type Lab, playLab } from '../../../sim/index.ts';
+import { type DisturbContext, type Lab, type MachineContext, playLab } from '../../../sim/index.ts';
 import { KINDS } from '../../../sim/lab/faults/lab_fault.ts';
 import { play } from '../../../sim/lab/play.ts';
 import { recordLab, tellFailure } from '../../../sim/lab/record_lab.ts';
@@ -221,4 +221,61 @@ it('a scenario of 2.0.0 gives the run that it gave there', async () => {
   const lab = { ...counter, machines: 2, check: () => 'wrong' } as Lab;
   const { result } = await play(lab, parseScenario(read('scenario.json'), 'file', settingsOf(lab)));
   expect(`${result.lab?.timeline.replaceAll(/^.* loses .*\n/gm, '')}\n`).toBe(read('timeline.txt'));
+});
+
+describe('an error after a fault of the disk', () => {
+  const failing = (handle: (context: MachineContext) => unknown) =>
+    scripted(
+      async ({ fillDisk, ask, sleep }) => {
+        fillDisk('machine1', 50);
+        await ask('machine1', 'go').catch(() => {});
+        await sleep(500);
+      },
+      { startMachine: (context) => context.serve(() => handle(context)) },
+    );
+
+  it('restarts the machine at once, also if nobody awaits it', async () => {
+    const { failure, record } = await failing(({ disk }) => {
+      void (async () => disk.create('/file').append(utf8('text')))();
+    });
+    expect(failure).toBeNull();
+    expect(formatTranscript(record)).toMatch(/append to \/file.*\n.*machine 1 {2}crashes/);
+  });
+
+  it('fails the run if the disk does not explain it', async () => {
+    const { failure } = await failing(() => JSON.parse('{'));
+    expect(failure?.message).toContain('SyntaxError');
+  });
+});
+
+it('delivers a late request by the end of the storm', async () => {
+  const { failure } = await scripted(
+    async ({ delayRequest, ask }) => {
+      delayRequest('machine1', 5000);
+      await ask('machine1', 'add', 10).catch(() => {});
+    },
+    { stormMs: 100, calmMs: 100, check: async ({ ask }) => (await ask('machine1', 'add')) === 2 },
+  );
+  expect(failure).toBeNull();
+});
+
+it("keeps a machine's lines out of the hash", async () => {
+  let runs = 0;
+  const printing = () => scripted(async () => {}, { startMachine: () => console.log(++runs) });
+  expect((await printing()).result.hash).toBe((await printing()).result.hash);
+});
+
+it('leaves out what a slow client has not begun by the middle of the calm', async () => {
+  const lab: Lab = {
+    machines: 1,
+    startMachine() {},
+    clients: 1,
+    faults: {},
+    stormMs: 900,
+    calmMs: 400,
+    thinkMsMax: 10,
+    draw: () => 0,
+    perform: (_op, { sleep }) => sleep(99),
+  };
+  expect(await playLab(lab, 1)).toMatchObject({ failure: null, operations: 12 });
 });

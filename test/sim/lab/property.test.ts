@@ -48,6 +48,11 @@ it('shrinks operations, their values and faults together, and saves what is left
   expect(readFileSync(report, 'utf8')).toContain('a count came twice');
   await expect(holds(lab, scenario, { folder })).rejects.toThrow(message?.split('scenario:')[0]);
   await holds({ ...lab, startMachine: counterLab().startMachine } as Lab, scenario);
+  const [drawn] = await fc.sample(scenarios(counterLab()), 1);
+  for (const name of ['check', 'always'])
+    await expect(
+      holds({ ...COUNTER, draw: () => 0, faults: {}, [name]: () => 'wrong' }, drawn, { folder }),
+    ).rejects.toThrow(new RegExp(`${name}( fails)?: wrong`));
 });
 
 it("runs fast-check's commands, and repeats a failure from its path", async () => {
