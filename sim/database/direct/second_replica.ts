@@ -90,9 +90,7 @@ export class SecondReplica {
       while (state.next !== null && state.next.revision <= at + 1) state = state.next;
       if (state.nowMs > before.nowMs) copy.passTo(state.nowMs);
       const changed = changesBetween(before, state);
-      isCopying &&= !state.records
-        .values()
-        .some((stored) => cannotBeCopied(stored, state.nowMs) || outrunsCopy(stored));
+      isCopying &&= !state.records.values().some((stored) => cannotBeCopied(stored, state.nowMs));
       for (const event of batch.take()) {
         if (event.key === null) continue;
         const [database, key] = [Number(event.bucket.slice('db'.length)), textOf(event.key)];
@@ -136,14 +134,6 @@ function compareRecords(first: Store, second: Store): void {
     )
       throw new Error(`the records differ at [${(hasOne ? one : other).key()}]`);
   }
-}
-
-/**
- * A known fault: a write that changes no sample has no event, but may make a rule take in samples that are older than the rule. The copy's
- * rule then sums up fewer.
- */
-function outrunsCopy({ type, content }: Stored): boolean {
-  return type === 'TSDB-TYPE' && content.rules.some(({ hasOlderSamples }) => hasOlderSamples);
 }
 
 /** No command of Redis sets the projection of a vector set. */

@@ -4,6 +4,9 @@
  * open bucket of a rule, which the copy fills from the same samples. While samples in the future keep retention from counting back from
  * the last one, a `horizon` says where it ends.
  *
+ * An open bucket may lack samples that are older than its rule, or hold some that retention has passed. A write that changes no
+ * sample can sum it up again, and a copy would not. Then `links` takes the rules away before the samples, and gives them back after.
+ *
  * Deletions come first: under the new retention, a last sample that is about to go could push out samples that stay.
  */
 
@@ -21,12 +24,14 @@ import { exportedFields, type Values } from '../collection/exchange.ts';
 import { TreeComparison } from '../collection/tree_changes.ts';
 import { fieldOfValue, linkWords, settingsFields, settingsWords, valueOfField } from './fields.ts';
 import { wordsOfRules } from './links.ts';
+import { startOf } from './rules/bucket_sums.ts';
+import { reopen } from './rules/compaction.ts';
 import { timeOfKey } from './series/chunks.ts';
 import { encodeRules } from './series/properties.ts';
 import type { Span } from './series/range.ts';
 import { type Sample, TIME_MAX } from './series/samples.ts';
 import { Series } from './series/series.ts';
-import { Summary } from './series/summary.ts';
+import { SUMMARY_FIELDS, Summary } from './series/summary.ts';
 
 export const SERIES_CHANGES: KindChanges = {
   *compare(comparison) {
@@ -34,6 +39,13 @@ export const SERIES_CHANGES: KindChanges = {
       (version) => version && Series.of(version.keys, version.key, version.found),
     );
     const spans = yield* changedSpans(comparison, before, after);
+    let oldLinks = linksOf(before);
+    const isRelinked = before !== null && after !== null && (yield* mayCopyDiffer(before, after));
+    if (isRelinked) {
+      const unruled = { ...oldLinks, rules: [] };
+      yield { part: 'links', before: oldLinks, after: unruled };
+      oldLinks = unruled;
+    }
     if (before !== null) yield* changedSamples(spans, before, after, 'deleted');
     const [oldHorizon, horizon] = [before, after].map(heldHorizonOf);
     const moved =
@@ -43,7 +55,8 @@ export const SERIES_CHANGES: KindChanges = {
       yield { part: 'settings', before: before && fieldsOf(before), after: after && fieldsOf(after) };
     if (horizon === null) yield* moved;
     if (after !== null) yield* changedSamples(spans, before, after, 'set');
-    if (!equalLinks(before, after)) yield { part: 'links', before: linksOf(before), after: linksOf(after) };
+    if (isRelinked || !equalLinks(before, after))
+      yield { part: 'links', before: oldLinks, after: linksOf(after) };
   },
   // TS.ALTER keeps the encoding.
   canUpdate: (...versions) =>
@@ -92,6 +105,29 @@ function equalLinks(before: Series | null, after: Series | null): boolean {
     (oldSource && source ? equalBytes(oldSource, source) : oldSource === source) &&
     equalBytes(oldRules, rules)
   );
+}
+
+/** Whether a copy's rules may sum up the changed samples otherwise than the series' own have. */
+function* mayCopyDiffer(before: Series, after: Series): Generator<number, boolean, void> {
+  const lastMs = before.hasRules ? before.last?.ms : undefined;
+  if (lastMs === undefined) return false;
+  for (const [at, rule] of before.rules.entries()) {
+    const now = after.rules.at(at);
+    if (now !== undefined && startOf(rule, after.last?.ms ?? TIME_MAX) === startOf(rule, lastMs)) {
+      const appended = rule.open.copy();
+      for (const { ms, value } of eachSample(after, { fromMs: lastMs + 1, toMs: TIME_MAX }))
+        appended.add(ms, value);
+      yield 1 + after.takeCost();
+      if (equalSummaries(appended, now.open)) continue;
+    }
+    const horizonMs = Math.max(before.horizonMs, after.horizonMs);
+    if (!equalSummaries((yield* reopen(before, rule, horizonMs)).open, rule.open)) return true;
+  }
+  return false;
+}
+
+function equalSummaries(one: Summary, other: Summary): boolean {
+  return SUMMARY_FIELDS.every((name) => Object.is(one[name], other[name]));
 }
 
 /** The times outside of which both versions show the same samples, in order. */

@@ -16,10 +16,6 @@ export interface Rule extends Buckets {
   /** The start of the open bucket. Null until a sample has been appended. */
   readonly openMs: number | null;
   readonly openValues: readonly number[];
-  /** It has taken in samples that are older than itself, when it summed up its open bucket again. */
-  readonly hasOlderSamples?: boolean;
-  /** The last time of its source when it was made. */
-  readonly madeAfterMs: number;
 }
 
 export interface Series {

@@ -48,7 +48,6 @@ export function createRule(args: Arguments, db: Database): Expected {
     aggregator: args.one('aggregator'),
     openMs: null,
     openValues: [],
-    madeAfterMs: source.samples.at(-1)?.[0] ?? -1,
   };
   putSeries(db, from, { ...source, source: null, rules: [...liveRulesOf(db, from, source), rule] });
   putSeries(db, to, { ...target, source: from, rules: [] });
@@ -128,7 +127,6 @@ function reopened(series: Series, rule: Rule): Rule {
     ...rule,
     openMs: series.samples.length > 0 ? startOf(lastMs, rule) : null,
     openValues: valuesAround(series, lastMs, rule),
-    hasOlderSamples: rule.hasOlderSamples || startOf(lastMs, rule) <= rule.madeAfterMs,
   };
 }
 

@@ -5,7 +5,6 @@
  */
 
 import { size } from '../../../base/sizes.ts';
-import type { Work } from '../../../kv/work.ts';
 import type { Checkpoint, Rule } from '../series/properties.ts';
 import type { Sample } from '../series/samples.ts';
 import type { Series, TimedWrite } from '../series/series.ts';
@@ -34,14 +33,14 @@ export class BucketSums {
   }
 
   /** The caller may change the summary. @param horizonMs As for `Series.read`. */
-  *of(rule: Rule, startMs: number, horizonMs: number): Work<Sum> {
+  *of(rule: Rule, startMs: number, horizonMs: number): Generator<number, Sum, void> {
     const name = `${startMs} ${endOf(rule, startMs)} ${horizonMs} ${rule.aggregator === 'twa'}`;
     const sum = this.#known.get(name) ?? (yield* this.#sumUp(rule, startMs, horizonMs));
     this.#known.set(name, sum);
     return { summary: sum.summary.copy(), checkpoint: sum.checkpoint ?? rule.checkpoint };
   }
 
-  *#sumUp(rule: Rule, startMs: number, horizonMs: number): Work<Sum> {
+  *#sumUp(rule: Rule, startMs: number, horizonMs: number): Generator<number, Sum, void> {
     const series = this.#series;
     const old = this.#usableCheckpoint(rule, startMs, horizonMs);
     const summary = old?.summary.copy() ?? new Summary();

@@ -279,13 +279,22 @@ function* withDeleted(
 }
 
 /** The rule, with the bucket of the last sample open. */
-export function* reopen(series: Series, rule: Rule): Work<Rule> {
-  const { last, horizonMs } = series;
+export function* reopen(
+  series: Series,
+  rule: Rule,
+  horizonMs = series.horizonMs,
+): Generator<number, Rule, void> {
+  const { last } = series;
   if (last === null) return { ...rule, openMs: null, open: new Summary(), checkpoint: undefined };
   return yield* opened(rule, startOf(rule, last.ms), new BucketSums(series, {}), horizonMs);
 }
 
-function* opened(rule: Rule, openMs: number, sums: BucketSums, horizonMs: number): Work<Rule> {
+function* opened(
+  rule: Rule,
+  openMs: number,
+  sums: BucketSums,
+  horizonMs: number,
+): Generator<number, Rule, void> {
   const { summary, checkpoint } = yield* sums.of(rule, openMs, horizonMs);
   return { ...rule, openMs, open: summary, checkpoint };
 }
