@@ -18,7 +18,8 @@ const WORD = /true|false|null/y;
 const NUMBER = /-?(?!0[\dxX])\d+\.?\d*(?:[eE][+-]?\d+)?/y;
 const C_NUMBER = /(?:[+-]|(?!\.))(?:0x[\da-f]+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan)/iy;
 const PLAIN_TEXT = /[^"\\]*/y;
-const ESCAPE = /\\(?:["\\/bfnrt]|u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|u[\da-fA-F]{4})/y;
+const ESCAPE =
+  /\\(?:["\\/bfnrt]|u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|u(?![dD][89a-fA-F])[\da-fA-F]{4})/y;
 const TOKEN_NAMES: Readonly<Record<string, string>> = {
   '': 'T_END',
   '{': 'T_OBJ_BEGIN',
@@ -83,8 +84,10 @@ export class JsonReader {
       text += this.#match(PLAIN_TEXT);
       if (this.#at === this.#text.length) this.#fail('value', 'unexpected end of string');
       if (this.#skip('"')) return text;
-      const sequence = this.#match(ESCAPE) ?? this.#fail('value', 'invalid escape code');
-      if (sequence[1] === 'u') this.#budget.spend(UNICODE_ESCAPE_STEPS);
+      const isUnicode = this.#text[this.#at + 1] === 'u';
+      const sequence =
+        this.#match(ESCAPE) ?? this.#fail('value', `invalid ${isUnicode ? 'unicode ' : ''}escape code`);
+      if (isUnicode) this.#budget.spend(UNICODE_ESCAPE_STEPS);
       const character: string = JSON.parse(`"${sequence}"`);
       // Lua strings are bytes, so `\u` escapes decode to UTF-8.
       text += character < '\x80' ? character : textOf(utf8(character));
