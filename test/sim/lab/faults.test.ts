@@ -267,6 +267,7 @@ it("keeps a machine's lines out of the hash", async () => {
 
 it('leaves out what a slow client has not begun by the middle of the calm', async () => {
   const lab: Lab = {
+    check: () => true,
     machines: 1,
     startMachine() {},
     clients: 1,
