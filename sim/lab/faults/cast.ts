@@ -70,7 +70,7 @@ export class Cast {
 
   /** The same, but that a server still reaches the clients. */
   disconnection(host: string): HostFault {
-    const isServer = [...this.nodes, ...this.machines, ...this.#postgres].includes(host);
+    const isServer = [...this.withDisks, ...this.#postgres].includes(host);
     return this.isolation(
       host,
       this.peersOf(host).filter((peer) => !isServer || !this.clients.includes(peer)),

@@ -278,5 +278,6 @@ it('leaves out what a slow client has not begun by the middle of the calm', asyn
     draw: () => 0,
     perform: (_op, { sleep }) => sleep(99),
   };
-  expect(await playLab(lab, 1)).toMatchObject({ failure: null, operations: 12 });
+  // Twelve start within 1100 ms, and the last one is not due before then.
+  expect(await playLab(lab, 1)).toMatchObject({ failure: null, operations: 13 });
 });
