@@ -171,8 +171,11 @@ function near(value: number, share: number): Matcher {
 function meetLimit(first: Talk): void {
   const t = first.aside();
   const [write, read] = t.words[1].split('; ').map((command) => command.split(' '));
-  // Its chunks would fill thousands of small tables, and all later writes would time out.
-  if (/^(APPEND|SETRANGE)$/.test(write[0]) && hasSetting(t.state.setup, 'small-files')) return;
+  // Its chunks would fill thousands of small tables, and all later writes would time out. Tiny chunks would take many seconds.
+  const isSmall =
+    hasSetting(t.state.setup, 'small-files') ||
+    t.state.world.options.tinySizes.includes('bitmap-chunk-bytes');
+  if (/^(APPEND|SETRANGE)$/.test(write[0]) && isSmall) return;
   const longest = '_'.repeat(Math.max(...write.map((word) => LIMITS[word] ?? 0)));
   const filled = (words: Words, long: string): Words => words.map((word) => (word in LIMITS ? long : word));
   const clear = filled(['DEL', write[1]], longest);
