@@ -5,6 +5,7 @@ import { byTime, eventCount, type LabScenario, type PlannedOperation, US_PER_MS 
 
 /** The candidate lengths of the storm after its last event. */
 const AFTERMATH_MS = [100, 1000, 2500] as const;
+const FEW_EVENTS = 32;
 const SHORT_OUTAGES_MS = [10, 100] as const;
 /** Clients have connected by then. */
 const LEAD_US = 100_000;
@@ -25,7 +26,9 @@ export function* smallerScenarios(
     yield { faults: [], operations: best().operations.map((one) => ({ ...one, atUs: LEAD_US })) };
   if (best().nodes > 1)
     yield { nodes: 1, faults: withHosts(best(), (host) => (/^node(?!1$)\d/.test(host) ? null : host)) };
-  yield* withoutParts(() => [...best().faults, ...best().operations].sort(byTime), eventsAmong);
+  const events = () => [...best().faults, ...best().operations].sort(byTime);
+  if (eventCount(best()) > FEW_EVENTS) yield* shortestStart(events(), best().stormMs);
+  yield* withoutParts(events, eventsAmong);
   yield* firstOf(played());
   for (let client = best().clients; client >= 1 && best().clients > 1; client--)
     yield withoutClient(best(), client);
@@ -35,6 +38,19 @@ export function* smallerScenarios(
   for (const aftermathMs of AFTERMATH_MS) {
     const stormMs = Math.ceil(lastUs(best()) / US_PER_MS) + aftermathMs;
     if (stormMs < best().stormMs && (yield { stormMs })) break;
+  }
+}
+
+/** Cuts off what follows the failure, by bisection. That moves nothing before it, and makes all later runs cheaper. */
+function* shortestStart(
+  events: readonly (LabFault | PlannedOperation)[],
+  stormMs: number,
+): Changes<LabScenario> {
+  for (let [holds, fails] = [0, events.length]; fails - holds > FEW_EVENTS / 4;) {
+    const count = (holds + fails) >> 1;
+    const endMs = Math.ceil(events[count].atUs / US_PER_MS) + AFTERMATH_MS[0];
+    if (yield { ...eventsAmong(events.slice(0, count)), stormMs: Math.min(stormMs, endMs) }) fails = count;
+    else holds = count;
   }
 }
 

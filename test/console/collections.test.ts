@@ -55,7 +55,7 @@ it('the consoles plot a long series by buckets', async () => {
     null,
   ]);
   const { head } = (await readValue(ask, utf8('s'), 'preview')) ?? expect.fail('no value');
-  expect(fromUtf8(head)).toMatch(/^▁+▂+▃+▄+▅+▆+▇+█+\nbetween 2 and 997\n/);
+  expect(fromUtf8(head)).toMatch(/^▁+▂+▃+▄+▅+▆+▇+█+\nbetween 0 and 999\n/);
 });
 
 /** @param samples Seconds and values. */

@@ -48,7 +48,7 @@ it('shrinks operations, their values and faults together, and saves what is left
   expect(readFileSync(report, 'utf8')).toContain('a count came twice');
   await expect(holds(lab, scenario, { folder })).rejects.toThrow(message?.split('scenario:')[0]);
   await holds({ ...lab, startMachine: counterLab().startMachine } as Lab, scenario);
-  const [drawn] = await fc.sample(scenarios(counterLab()), 1);
+  const [drawn] = await fc.sample(scenarios(counterLab()), { numRuns: 1, seed: 1 });
   for (const name of ['check', 'always'])
     await expect(
       holds({ ...COUNTER, draw: () => 0, faults: {}, [name]: () => 'wrong' }, drawn, { folder }),

@@ -52,7 +52,8 @@ function previewSketch({ name, summary, fields, fullness, plot }: SketchPage) {
 function barsOf({ points }: SeriesPlot): string[] {
   const values = points.flatMap(([, value]) => value ?? []);
   if (values.length === 0) return [];
-  const [least, most] = [Math.min(...values), Math.max(...values)];
+  const all = points.flatMap(([, ...figures]) => figures.filter((figure) => figure !== null));
+  const [least, most] = [Math.min(...all), Math.max(...all)];
   const width = Math.ceil(values.length / BARS_SHOWN);
   const bars = Array.from({ length: Math.ceil(values.length / width) }, (_none, at) => {
     const some = values.slice(width * at, width * (at + 1));
