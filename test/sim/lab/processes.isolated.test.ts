@@ -217,7 +217,13 @@ describe('a lab with processes', () => {
     const answers = new Set();
     const { failure, events } = await played({
       processes: { web: { file: program(SERVER), count: 2 } },
-      faults: undefined as never,
+      faults: {
+        processCrashEveryMs: 4000,
+        processPauseEveryMs: 4000,
+        processStopEveryMs: 4000,
+        processDisconnectEveryMs: 4000,
+        others: 'drawn',
+      },
       stormMs: 20_000,
       draw: () => 'get',
       perform: async (_op, { fetch }) => void answers.add(await (await fetch('http://web')).text()),
