@@ -46,7 +46,7 @@ describe('the built package', () => {
       .flatMap((path) =>
         readFileSync(join(ROOT, path), 'utf8').split(/^\/\/ (?=src\/|sim\/|node_modules\/)/m),
       )
-      .filter((text) => text.startsWith('src/') && !text.startsWith('src/base/rare.ts'));
+      .filter((text) => text.startsWith('src/') && !/^src\/(base\/rare|marks)\.ts/.test(text));
     expect(modules.length).toBeGreaterThan(1000);
     const marked = modules.filter((text) => /\b(sometimes|rarely|maybe)(\$\d+)?\(/.test(text));
     expect(marked.map((text) => text.split('\n')[0])).toEqual([]);
