@@ -9,8 +9,8 @@ import { simSecrets } from '../env/secrets.ts';
 import { outcomeOfError } from './errors.ts';
 import { hostNames } from './faults/cast.ts';
 import type { ClientContext, LabEnvironment, MachineEnvironment } from './lab.ts';
+import { PORT } from './node_settings.ts';
 
-export const PORT = 9001;
 export const PROXY_PORT = 6379;
 export const DIRECTORY = '/data';
 const RECONNECT_MS = 50;

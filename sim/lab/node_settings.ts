@@ -7,7 +7,6 @@ import { textOption } from '../../src/cli/options.ts';
 import { SETTINGS, tuningOf } from '../../src/cli/settings.ts';
 import { EVENTS_SETTING, parseFlags } from '../../src/kv/changes/event_flags.ts';
 import type { NodeOptions } from '../../src/server/node/node.ts';
-import { PORT } from './cluster.ts';
 import { LabError } from './expect.ts';
 import { show } from './json.ts';
 import type { Lab } from './lab.ts';
@@ -31,6 +30,7 @@ const SPEC: CommandSpec = {
   ...NODE,
   options: { ...NODE.options, [EVENTS_SETTING]: textOption('FLAGS', 'Keyspace events') },
 };
+export const PORT = 9001;
 const PORTS = ['cluster-port', 'sentinel-port'];
 const ALLOWED: ReadonlySet<string> = new Set([...Object.keys(SETTINGS), ...PORTS, EVENTS_SETTING]);
 /** The settings that would have no effect, and why. */

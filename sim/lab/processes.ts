@@ -1,13 +1,14 @@
 /** Starts, stops and restarts the Node processes of a lab, as a service manager would. `runtime/` is what each of them runs on. */
 
 import { assert } from '../../src/base/assert.ts';
-import { PORT, PROXY_PORT, urlOf } from './cluster.ts';
+import { PROXY_PORT, urlOf } from './cluster.ts';
 import { describeError, isDiskFailure } from './errors.ts';
 import { type Injector, RESTART_MS } from './faults/injector.ts';
 import { type Environment, type Host, type Hosts, labelOf } from './hosts.ts';
 import type { ClientContext } from './lab.ts';
 import { labFetch } from './lab_fetch.ts';
 import { CLUSTER } from './names.ts';
+import { PORT } from './node_settings.ts';
 import { Output } from './output.ts';
 import { POSTGRES_VARIABLES } from './postgres/settings.ts';
 import type { ProcessSettings } from './process_settings.ts';

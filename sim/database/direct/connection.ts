@@ -28,8 +28,8 @@ import { type Request, sourceOfDigest } from '../model/request.ts';
 import type { Words } from '../model/syntax.ts';
 import { encode } from '../world/audit/wire.ts';
 import type { Host, Task } from './host.ts';
+import { inFormOf } from './old_requests.ts';
 import type { Manner } from './steps.ts';
-import { inFormOf } from './upgrade.ts';
 
 /** What became of a request's commands. */
 export interface Outcome {

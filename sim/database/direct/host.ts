@@ -43,8 +43,8 @@ import { HeldRows } from '../../../src/server/features/cursors/held_rows.ts';
 import { SimRandom } from '../../env/random.ts';
 import type { StoreMachine } from '../trials/storage/store_machine.ts';
 import { FailingReads, InjectedFailure } from './failing_reads.ts';
+import { entryOf } from './old_requests.ts';
 import type { Manner, Setup } from './steps.ts';
-import { entryOf } from './upgrade.ts';
 
 /** It yields after a `slice` of work, to let another write end first, or until the machine's events have made a condition true. */
 export type Task<T = void> = Generator<'slice' | 'after the open write' | (() => boolean), T, void>;

@@ -1,4 +1,5 @@
 /** Makes the requests that earlier releases logged. */
+import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { withoutAnswers } from '../../../src/kinds/json/command_parts.ts';
 import { decodeRequest, encodeRequest } from '../../../src/kv/operations/request_codec.ts';
 import type { Request } from '../../../src/kv/requests/request.ts';
@@ -31,4 +32,23 @@ function beforeRevision21(request: Request): Request {
   if ('answers' in request && request.answers === 'exact') return withoutAnswers(request);
   const { isLoaded: _isLoaded, isLong: _isLong, ...rest } = request as Request & Record<string, unknown>;
   return rest as Request;
+}
+
+/** Before it, drops and ticks had no entries of their own type. */
+const ERASING = 6;
+const OTHER_ENTRY = 7;
+const ERASING_ENTRY = 5;
+
+export function entryOf(revision: number, payload: Uint8Array): Uint8Array {
+  return revision < ERASING && payload[0] === ERASING_ENTRY ? payload.with(0, OTHER_ENTRY) : payload;
+}
+
+/** The old commands of JSON and of streams had other answers, and old indexes of JSON keep their rules for arrays. */
+export function inFormOf(revision: number, request: Request): Request {
+  if (revision === PEER_REVISION) return request;
+  const differs =
+    request.type === 'search-define'
+      ? request.text.includes('"on":"JSON"')
+      : /^(json|stream)-/.test(request.type);
+  return differs ? request : asOf(revision, request);
 }

@@ -5,10 +5,8 @@
  * The model knows only today's meanings. So requests that meant something else are left out while they would.
  */
 import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
-import type { Request as Asked } from '../../../src/kv/requests/request.ts';
 import { isStringOfJson } from '../model/commands/search_scan.ts';
 import { type Action, commandsIn } from '../model/request.ts';
-import { asOf } from './old_requests.ts';
 import type { State } from './state.ts';
 import type { Subject } from './subject.ts';
 
@@ -16,28 +14,10 @@ import type { Subject } from './subject.ts';
 export const OLD_REVISIONS = [21, 21, 20, 19, 15, 11, 5];
 /** Before it, search indexes had other rules for filters and languages. */
 const SECOND_RULES = 21;
-/** Before it, drops and ticks had no entries of their own type. */
-const ERASING = 6;
-const OTHER_ENTRY = 7;
-const ERASING_ENTRY = 5;
 
 /** Retention, rules, and the buckets that depend on their neighbours or on the direction of reading. */
 const OF_SERIES = /^TS\.(CREATERULE|.* (RETENTION|EMPTY|\S*(twa|last)\S*)( |$)|M?REVRANGE .*first)/s;
 const OF_DOCUMENTS = /^FT\.(SEARCH|AGGREGATE|HYBRID|INFO|TAGVALS)$/;
-
-/** The old commands of JSON and of streams had other answers, and old indexes of JSON keep their rules for arrays. */
-export function inFormOf(revision: number, request: Asked): Asked {
-  if (revision === PEER_REVISION) return request;
-  const differs =
-    request.type === 'search-define'
-      ? request.text.includes('"on":"JSON"')
-      : /^(json|stream)-/.test(request.type);
-  return differs ? request : asOf(revision, request);
-}
-
-export function entryOf(revision: number, payload: Uint8Array): Uint8Array {
-  return revision < ERASING && payload[0] === ERASING_ENTRY ? payload.with(0, OTHER_ENTRY) : payload;
-}
 
 export function isLeftOut(action: Action, { peerRevision, host }: Subject, { records }: State): boolean {
   const isOld = peerRevision < PEER_REVISION;
