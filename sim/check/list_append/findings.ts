@@ -19,7 +19,7 @@ export class Findings {
 
 const ELEMENTS_SHOWN_MAX = 6;
 
-/** Of a long list, shows the elements that lead up to the one at `last`. */
+/** A long list is cut to the elements that lead up to the one at `last`. */
 export function showList(list: readonly string[], last = list.length - 1): string {
   const end = Math.min(list.length, Math.max(last + 1, ELEMENTS_SHOWN_MAX));
   const start = Math.max(0, end - ELEMENTS_SHOWN_MAX);

@@ -115,9 +115,10 @@ function* mayCopyDiffer(before: Series, after: Series): Generator<number, boolea
     const now = after.rules.at(at);
     if (now !== undefined && startOf(rule, after.last?.ms ?? TIME_MAX) === startOf(rule, lastMs)) {
       const appended = rule.open.copy();
-      for (const { ms, value } of eachSample(after, { fromMs: lastMs + 1, toMs: TIME_MAX }))
-        appended.add(ms, value);
-      yield 1 + after.takeCost();
+      for (const { times, values } of after.read(lastMs + 1, TIME_MAX)) {
+        for (const [place, ms] of times.entries()) appended.add(ms, values[place]);
+        yield 1 + times.length / 8 + after.takeCost();
+      }
       if (equalSummaries(appended, now.open)) continue;
     }
     const horizonMs = Math.max(before.horizonMs, after.horizonMs);

@@ -6,7 +6,7 @@ export class SetInPayload {
   readonly keyStart: number;
   /** The value is the rest. */
   readonly keyEnd: number;
-  /** Of the payload's whole buffer, if the caller has one for many entries. It makes copying faster. */
+  /** A view of the payload's whole buffer, which speeds up copying. Making one for a single entry would cost more than it saves. */
   readonly view: DataView | null;
 
   constructor(

@@ -30,7 +30,7 @@ interface Injury {
   readonly offset: number | null;
   /** The file's records are intact, so all values can be recovered. */
   readonly isHarmless: boolean;
-  /** What has happened to a whole sector, which may hold many structures. */
+  /** The damage covers a whole sector, and so may hit many structures. */
   readonly sector?: 'zeros' | 'unreadable';
 }
 
